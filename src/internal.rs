@@ -71,7 +71,7 @@ pub mod lease {
 pub mod lint {
     pub use crate::lint::diagnostics::text::{Style, render};
     pub use crate::lint::entries::entries;
-    pub use crate::lint::own::OWN;
+    pub use crate::lint::own::LINT_RULES;
 }
 
 pub mod managed {

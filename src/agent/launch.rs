@@ -24,7 +24,7 @@ use crate::agent::report::meter::Meter;
 use crate::agent::state::{AfterStep, Agent};
 use crate::agent::supervise::{AppliedIndex, EtcdRun, PendingJoin};
 use crate::agent::volume::record::Record;
-use crate::agent::volume::v2_store::Watched;
+use crate::agent::volume::v2_store::V2RequestCache;
 use crate::etcd::Release;
 use crate::etcd::settings::{adds_hash_check, entries, with_defaults};
 
@@ -79,7 +79,7 @@ impl Agent {
         self.context
             .local
             .set_switching(facts.config.endpoints.peer_scheme != self.wanted_peer_scheme);
-        self.context.local.runs(Some((&facts.config, facts.ordinal)));
+        self.context.local.set_running(Some((&facts.config, facts.ordinal)));
         let run = EtcdRun {
             child,
             join: self.pending_join(facts, &record),
@@ -90,20 +90,20 @@ impl Agent {
             comparer: Comparer::default(),
             vote_comparer: Comparer::default(),
             promoted: None,
-            v2: Watched::default(),
+            v2: V2RequestCache::default(),
             applied: AppliedIndex::default(),
             meter: Meter::default(),
             task: None,
-            is_unconfirmed: facts.controller_view.is_err(),
+            needs_succession_check: facts.controller_view.is_err(),
             has_fitting_list: false,
             is_without_quorum: false,
-            alerted_at: None,
+            last_migration_step_at: None,
             handshakes: Handshakes::default(),
             logins: LoginCheck::default(),
         };
 
         let next = Box::pin(self.supervise(facts, run, stop)).await;
-        self.context.local.runs(None);
+        self.context.local.set_running(None);
         next
     }
 
@@ -158,7 +158,7 @@ impl Agent {
             id,
             copy: Some(copy),
             reported_at: None,
-            deadline: ProgressDeadline::new(self.context.patience + start_delay),
+            deadline: ProgressDeadline::new(self.context.progress_timeout + start_delay),
         })
     }
 
@@ -193,7 +193,8 @@ impl Agent {
         };
 
         // A member that has sent its clients away listens only where the agent calls it.
-        let only_client_address = self.is_closed().then(|| self.context.local.address());
+        let only_client_address =
+            self.is_client_port_closed().then(|| self.context.local.address());
         let content = settings
             .file_for(mounted, only_client_address)
             .map_err(|error| unusable(error.to_string()))?;

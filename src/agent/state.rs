@@ -54,7 +54,7 @@ pub(crate) struct Context {
     /// Address that etcd listens on, as written in a URL.
     pub listen: String,
     /// How long a join may make no progress before the member joins again.
-    pub patience: Duration,
+    pub progress_timeout: Duration,
     /// Sends the port of the probes to the probe server, once the agent has read the configuration.
     pub tell_port: Option<oneshot::Sender<u16>>,
 }
@@ -213,7 +213,7 @@ impl Agent {
     /// report makes up for the failure.
     pub(super) async fn report_wait(&mut self, blocker: Option<&Blocker>) {
         let Some(reporter) = &mut self.reporter else { return };
-        reporter.waits(blocker);
+        reporter.set_waiting(blocker);
         if let Err(error) = reporter.write().await {
             tracing::warn!(fault = %error, "the report can't be written");
         }
@@ -223,7 +223,7 @@ impl Agent {
     /// confirmed the report.
     pub(super) async fn confirm_report(&mut self) -> Result<(), Blocker> {
         let reporter = self.reporter()?;
-        reporter.waits(None);
+        reporter.set_waiting(None);
         Ok(reporter.write().await?)
     }
 
@@ -236,8 +236,8 @@ impl Agent {
     /// Reports why etcd has ended, without a role, even if a report was written a moment ago.
     pub(super) async fn report_wait_at_once(&mut self, blocker: &Blocker) {
         let Some(reporter) = &mut self.reporter else { return };
-        reporter.role(None);
-        reporter.waits(Some(blocker));
+        reporter.set_role(None);
+        reporter.set_waiting(Some(blocker));
         if let Err(error) = reporter.write_at_once().await {
             tracing::warn!(fault = %error, "the report can't be written");
         }
@@ -256,7 +256,7 @@ impl Agent {
     }
 
     /// Whether etcd runs, or is about to restart, with its client port on loopback only.
-    pub(super) fn is_closed(&self) -> bool {
+    pub(super) fn is_client_port_closed(&self) -> bool {
         self.withdrawal == Some(Withdrawal::Closed)
     }
 }

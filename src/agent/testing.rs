@@ -27,7 +27,7 @@ pub(crate) fn facts() -> Facts {
         peers: Vec::new(),
         controller_view: Ok(ControllerView::default()),
         unanswered_for: Duration::ZERO,
-        patience: Duration::from_mins(5),
+        progress_timeout: Duration::from_mins(5),
     }
 }
 

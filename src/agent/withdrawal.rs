@@ -23,7 +23,7 @@ impl Agent {
         }
 
         // Otherwise the probe could succeed while etcd stops.
-        self.context.local.runs(None);
+        self.context.local.set_running(None);
         let clients = if withdrawal.is_some() { "without" } else { "for" };
         tracing::info!("restarts etcd {clients} clients");
         self.set_withdrawal(withdrawal);
@@ -32,7 +32,7 @@ impl Agent {
 
     /// Keeps serving until all nodes have taken a deleted pod out of the Service.
     pub(super) async fn drain(&mut self, status: &StatusResponse) {
-        let serves = status.leader != 0 && !status.is_learner && !self.is_closed();
+        let serves = status.leader != 0 && !status.is_learner && !self.is_client_port_closed();
         let has_others =
             self.reporter.as_mut().is_some_and(|reporter| reporter.report().members.len() > 1);
         if serves && has_others {

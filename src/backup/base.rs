@@ -55,16 +55,16 @@ impl Recovery<'_> {
         // Members that take a snapshot of one revision in the same second use the same object name,
         // for different bytes. So accept another checksum than the described one if the database
         // has about the described index and revision. `save` has shown that the file is intact.
-        let highest_index = full.at_most + 1;
-        let revisions_apart_max = highest_index.entries_since(full.at_least);
-        let has_described_position = (full.at_least..=highest_index).contains(&base.index)
+        let highest_index = full.max_index + 1;
+        let revisions_apart_max = highest_index.entries_since(full.min_index);
+        let has_described_position = (full.min_index..=highest_index).contains(&base.index)
             && base.revision.abs_diff(full.revision) <= revisions_apart_max;
         if sha256 != description.sha256 && !has_described_position {
             return Err(RecoveryError::Snapshot(name));
         }
 
         // A database's own index omits the last entries if these entries changed no key.
-        base.index = base.index.max(full.at_least);
+        base.index = base.index.max(full.min_index);
         Ok((base, description))
     }
 

@@ -1,12 +1,13 @@
 //! The backups in a store, as the names of the store's objects describe them.
 //!
-//! Each timeline has a directory below `OWN`, whose name is an id of the type `ClusterId`. It holds
-//! the uploaded WAL, a *description* of each full snapshot, and *notes*: empty objects whose names
-//! state a fact about the timeline. The snapshots themselves are all in the directory `SNAPSHOTS`.
+//! Each timeline has a directory below `TIMELINES`, whose name is an id of the type `ClusterId`. It
+//! holds the uploaded WAL, a *description* of each full snapshot, and *notes*: empty objects whose
+//! names state a fact about the timeline. The snapshots themselves are all in the directory
+//! `SNAPSHOTS`.
 
 use std::collections::BTreeMap;
 
-use super::note::{Note, OWN};
+use super::note::{Note, TIMELINES};
 use super::object::{Full, Object, SNAPSHOTS};
 use super::store::{Store, StoreError};
 use super::stored_notes;
@@ -70,7 +71,7 @@ impl Catalog {
         let mut snapshots = BTreeMap::new();
         let mut add_snapshot = |name: &str, size| _ = snapshots.insert(name.to_owned(), size);
         tokio::try_join!(
-            store.visit(OWN, None, |name, size| listing.add(name, size)),
+            store.visit(TIMELINES, None, |name, size| listing.add(name, size)),
             store.visit(SNAPSHOTS, None, &mut add_snapshot),
         )?;
         listing.snapshots = snapshots;
@@ -120,9 +121,9 @@ impl Catalog {
 
     /// Returns the names in the snapshot directory that no timeline describes. These objects are
     /// etcd-backup-restore's.
-    pub(crate) fn foreign(&self) -> Vec<String> {
+    pub(crate) fn druid_snapshot_names(&self) -> Vec<String> {
         let mut foreign = self.snapshots.clone();
-        for full in self.timelines.iter().flat_map(Timeline::described) {
+        for full in self.timelines.iter().flat_map(Timeline::all_fulls) {
             foreign.remove(&full.snapshot_name());
         }
         foreign.into_keys().collect()
@@ -130,10 +131,10 @@ impl Catalog {
 
     /// Returns the names of the snapshots and deltas that etcd-backup-restore may have built on.
     /// Includes our own snapshots, except those that a person has imported from a file.
-    pub(super) fn not_imported(&self) -> Vec<String> {
+    pub(super) fn snapshot_names_except_imports(&self) -> Vec<String> {
         let imports = self.timelines.iter().filter(|timeline| timeline.is_imported());
         let imported: Vec<String> =
-            imports.flat_map(Timeline::described).map(Full::snapshot_name).collect();
+            imports.flat_map(Timeline::all_fulls).map(Full::snapshot_name).collect();
         self.snapshots.keys().filter(|name| !imported.contains(name)).cloned().collect()
     }
 

@@ -125,7 +125,7 @@ pub(crate) fn parts_until(timeline: &Timeline, full: &Full, last: Option<RaftInd
     let mut parts = timeline.chain(full);
     parts.retain(|part| {
         part.has_entries()
-            && part.last > full.at_least
+            && part.last > full.min_index
             && last.is_none_or(|last| part.first <= last)
     });
     parts
@@ -156,7 +156,7 @@ impl Wal {
 
 /// A callback that gets the database's file before each replayed compaction, to read the old
 /// revisions while they still exist.
-pub(crate) type Harvest<'h> = &'h (dyn Fn(&Path) -> io::Result<()> + Sync);
+pub(crate) type CompactionHook<'h> = &'h (dyn Fn(&Path) -> io::Result<()> + Sync);
 
 /// A database, and the WAL that follows the database's last entry.
 pub(super) struct Cursor<'r> {
@@ -173,7 +173,7 @@ pub(super) struct Cursor<'r> {
     pub(super) read: Vec<(Part, Vec<Mark>)>,
     /// Whether the replay has skipped a client's write to the v2 API.
     pub(super) has_dropped_v2: bool,
-    pub(super) harvest: Option<Harvest<'r>>,
+    pub(super) before_compaction: Option<CompactionHook<'r>>,
 }
 
 impl<'r> Cursor<'r> {
@@ -189,7 +189,7 @@ impl<'r> Cursor<'r> {
             overlap: Vec::new(),
             read: Vec::new(),
             has_dropped_v2: false,
-            harvest: None,
+            before_compaction: None,
         }
     }
 
@@ -234,13 +234,14 @@ impl<'r> Cursor<'r> {
             // Parts may overlap each other and the snapshot.
             let is_new = entry.raft_index() > self.index;
             if is_new {
-                if let Some(harvest) = self.harvest
+                if let Some(before_compaction) = self.before_compaction
                     && is_compaction(&entry)
                 {
                     // Called only to wait until the file contains every request.
                     self.database.revisions().await?;
                     let path = self.database.path();
-                    harvest(&path).map_err(|cause| RecoveryError::Write { path, cause })?;
+                    before_compaction(&path)
+                        .map_err(|cause| RecoveryError::Write { path, cause })?;
                 }
 
                 self.index = entry.raft_index();

@@ -137,7 +137,11 @@ fn precedes_target(snapshot: &Snapshot, target: Target) -> bool {
 
 /// Returns a replacement for a chain whose full snapshot is damaged: an earlier full snapshot, and
 /// deltas that lead to the same revision without a gap.
-pub(super) fn bypass(mut names: Vec<String>, damaged: &Chain, target: Target) -> Option<Chain> {
+pub(super) fn fallback_chain(
+    mut names: Vec<String>,
+    damaged: &Chain,
+    target: Target,
+) -> Option<Chain> {
     names.retain(|name| *name != damaged.full.name);
     let longer = chain(&names, target)?;
 

@@ -98,8 +98,10 @@ pub(crate) async fn import(
 /// before the newest backup of our timelines. It is also dated before all backups of
 /// etcd-backup-restore, whose deltas would otherwise be applied to it.
 fn latest_allowed_time(catalog: &Catalog) -> Option<Timestamp> {
-    let foreign =
-        catalog.foreign().into_iter().filter_map(|name| Some(druid::Snapshot::parse(&name)?.taken));
+    let foreign = catalog
+        .druid_snapshot_names()
+        .into_iter()
+        .filter_map(|name| Some(druid::Snapshot::parse(&name)?.taken));
     let own = catalog.timelines.iter().filter(|timeline| !timeline.is_imported());
     let newest = own.filter_map(Timeline::end).max();
     foreign.chain(newest).min().map(|limit| limit - SignedDuration::from_secs(1))

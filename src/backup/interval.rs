@@ -7,7 +7,7 @@
 use std::io;
 use std::path::Path;
 
-use super::cursor::{Cursor, Harvest, Wal};
+use super::cursor::{CompactionHook, Cursor, Wal};
 use super::error::RecoveryError;
 use super::index::RaftIndex;
 use super::object::Full;
@@ -61,7 +61,7 @@ impl Visitor<'_> {
         &self,
         (from, to): (&Prepared, Option<&Prepared>),
         read: &mut impl FnMut(&Path) -> io::Result<T>,
-        read_history: Option<Harvest<'_>>,
+        read_history: Option<CompactionHook<'_>>,
     ) -> Result<(Visited<T>, Option<Visited<T>>), RecoveryError> {
         let Source::Wal { timeline, fulls, last: from_index } = &from.source else {
             return self.visit_separately(from, to, read).await;
@@ -104,7 +104,7 @@ impl Visitor<'_> {
             SharedReplay { timeline, full, first_target: from.target, ends_early, skipped };
 
         let earlier = replay.read_moment(&mut cursor, from, *from_index, read).await?;
-        cursor.harvest = read_history;
+        cursor.before_compaction = read_history;
         if let Some(to) = to {
             let later = replay.read_moment(&mut cursor, to, to_index, read).await?;
             return Ok((earlier, Some(later)));

@@ -101,7 +101,7 @@ impl Catalog {
     pub(crate) fn heads(&self, id: Option<ClusterId>) -> Vec<&Timeline> {
         let selected = self.select(id);
         let is_selected = |other: &Timeline| selected.iter().any(|it| it.id == other.id);
-        let counts_imports = id.is_some() || self.not_imported().is_empty();
+        let counts_imports = id.is_some() || self.snapshot_names_except_imports().is_empty();
 
         let mut heads = selected.clone();
         heads.retain(|timeline| counts_imports || !timeline.is_imported());

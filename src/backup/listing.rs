@@ -66,7 +66,7 @@ fn summarize(catalog: &Catalog) -> StoreListing {
 
 fn describe(timeline: &Timeline) -> Option<FoundTimeline> {
     let until = timeline.end()?;
-    let from = timeline.described().map(|full| full.taken).min().unwrap_or(until);
+    let from = timeline.all_fulls().map(|full| full.taken).min().unwrap_or(until);
     Some(FoundTimeline { cluster: timeline.id.cluster, number: timeline.id.number, from, until })
 }
 

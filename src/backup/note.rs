@@ -12,7 +12,7 @@ use crate::base::member::{ClusterId, MemberId};
 use crate::etcd_client::endpoint::KeyHash;
 
 /// Directory of all timelines, below the prefix.
-pub(crate) const OWN: &str = "warden";
+pub(crate) const TIMELINES: &str = "warden";
 /// The kinds of [`Note::Stored`].
 const STORED_KINDS: [&str; 4] = ["began", "replaced", "asked", "alive"];
 
@@ -116,7 +116,7 @@ pub struct Check {
 impl Note {
     /// Returns the directory of a timeline's notes, except hashes and unmarked times.
     pub(crate) fn directory(id: ClusterId) -> String {
-        format!("{OWN}/{id}/note")
+        format!("{TIMELINES}/{id}/note")
     }
 
     /// Returns the note's object name, in the directory of a timeline.
@@ -143,11 +143,14 @@ impl Note {
             Self::Unmarked(Unmarked { from, until, before, after }) => {
                 let from = from.as_millisecond();
                 let until = until.as_millisecond();
-                return format!("{OWN}/{id}/unmarked/{before}-{after}-{from}-{until}");
+                return format!("{TIMELINES}/{id}/unmarked/{before}-{after}-{from}-{until}");
             }
             Self::Hash(Check { index, hash: KeyHash { revision, hash, compacted } }) => {
                 // etcd says -1 before the first compaction.
-                return format!("{OWN}/{id}/hash/{index}-{revision}-{}-{hash}", compacted.max(&0));
+                return format!(
+                    "{TIMELINES}/{id}/hash/{index}-{revision}-{}-{hash}",
+                    compacted.max(&0)
+                );
             }
         };
         format!("{}/{file}", Self::directory(id))

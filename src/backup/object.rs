@@ -4,7 +4,7 @@
 use jiff::Timestamp;
 
 use super::index::RaftIndex;
-use super::note::{Note, OWN, parse_millisecond, parse_second};
+use super::note::{Note, TIMELINES, parse_millisecond, parse_second};
 use crate::base::member::ClusterId;
 use crate::base::pb::backuppb::Mark;
 
@@ -15,9 +15,9 @@ use crate::base::pb::backuppb::Mark;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Full {
     /// The lower bound for the index of the snapshot's last entry.
-    pub at_least: RaftIndex,
+    pub min_index: RaftIndex,
     /// The upper bound for the index of the snapshot's last entry.
-    pub at_most: RaftIndex,
+    pub max_index: RaftIndex,
     /// The revision when the snapshot was requested.
     pub revision: i64,
     /// When the snapshot was taken, in seconds.
@@ -53,18 +53,18 @@ pub(crate) const SNAPSHOTS: &str = "v2";
 impl Full {
     /// Describes a snapshot whose last entry is known exactly.
     pub(crate) const fn at(index: RaftIndex, revision: i64, taken: Timestamp) -> Self {
-        Self { at_least: index, at_most: index, revision, taken }
+        Self { min_index: index, max_index: index, revision, taken }
     }
 
     /// Returns the snapshot's time, index and revision as a mark, which dates a position in the
     /// WAL.
     pub(super) fn mark(&self) -> Mark {
-        Mark { time: self.taken.as_millisecond(), index: self.at_least.0, revision: self.revision }
+        Mark { time: self.taken.as_millisecond(), index: self.min_index.0, revision: self.revision }
     }
 
     /// Returns the highest possible revision after an entry. Each entry adds one at most.
     pub(super) const fn highest_revision_at(&self, index: RaftIndex) -> i64 {
-        self.revision.saturating_add_unsigned(index.entries_since(self.at_least))
+        self.revision.saturating_add_unsigned(index.entries_since(self.min_index))
     }
 
     /// Returns the name of the snapshot itself, in the form that etcd-backup-restore uses.
@@ -74,8 +74,11 @@ impl Full {
 
     /// Returns the name of the snapshot's description.
     pub(crate) fn name(&self, cluster: ClusterId) -> String {
-        let Self { at_least, at_most, revision, taken } = self;
-        format!("{OWN}/{cluster}/full/{at_least}-{at_most}-{revision}-{}.json", taken.as_second())
+        let Self { min_index, max_index, revision, taken } = self;
+        format!(
+            "{TIMELINES}/{cluster}/full/{min_index}-{max_index}-{revision}-{}.json",
+            taken.as_second()
+        )
     }
 }
 
@@ -85,7 +88,7 @@ impl Part {
     }
 
     pub(crate) fn directory(cluster: ClusterId) -> String {
-        format!("{OWN}/{cluster}/log")
+        format!("{TIMELINES}/{cluster}/log")
     }
 
     /// Returns the part's object name.
@@ -99,15 +102,17 @@ impl Part {
 impl Object {
     /// Parses a name. Returns `None` for objects of other programs, and of later releases.
     pub fn parse(name: &str) -> Option<Self> {
-        let [OWN, id, folder, file] = name.split('/').collect::<Vec<_>>()[..] else { return None };
+        let [TIMELINES, id, folder, file] = name.split('/').collect::<Vec<_>>()[..] else {
+            return None;
+        };
         let id = id.parse().ok()?;
         let words: Vec<&str> = file.split('-').collect();
 
         match (folder, words.as_slice()) {
-            ("full", [at_least, at_most, revision, taken]) => {
+            ("full", [min_index, max_index, revision, taken]) => {
                 let full = Full {
-                    at_least: at_least.parse().ok()?,
-                    at_most: at_most.parse().ok()?,
+                    min_index: min_index.parse().ok()?,
+                    max_index: max_index.parse().ok()?,
                     revision: revision.parse().ok()?,
                     taken: parse_second(taken.strip_suffix(".json")?)?,
                 };
@@ -155,7 +160,8 @@ mod tests {
     #[test]
     fn names_say_what_objects_contain() {
         let taken = Timestamp::from_second(1_766_224_000).unwrap();
-        let full = Full { at_least: RaftIndex(812), at_most: RaftIndex(815), revision: 640, taken };
+        let full =
+            Full { min_index: RaftIndex(812), max_index: RaftIndex(815), revision: 640, taken };
         assert_eq!(full.snapshot_name(), "v2/Full-00000000-00000640-1766224000.gz");
 
         let name = full.name(CLUSTER);

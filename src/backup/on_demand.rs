@@ -7,7 +7,7 @@ use bytes::Bytes;
 use jiff::Timestamp;
 use tokio::time::{Instant, sleep};
 
-use super::note::{Note, OWN};
+use super::note::{Note, TIMELINES};
 use super::object::{Full, Object};
 use super::store::{Store, StoreError};
 use super::timeline::Timeline;
@@ -65,7 +65,7 @@ impl<'a> SnapshotRequest<'a> {
         let note = Object::Note(directory, Note::FullWanted(self.at));
         let notes = self.store.list_after(&Note::directory(directory), "").await?;
         let is_note_deleted = notes.iter().all(|listed| listed.object != note);
-        let fulls = self.store.list_after(&format!("{OWN}/{directory}/full"), "").await?;
+        let fulls = self.store.list_after(&format!("{TIMELINES}/{directory}/full"), "").await?;
         let new = fulls.into_iter().filter_map(|listed| match listed.object {
             Object::Full(_, full)
                 if !before.contains(&full) && (is_note_deleted || full.taken > self.at) =>

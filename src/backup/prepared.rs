@@ -51,9 +51,9 @@ pub(crate) enum Source {
     /// One of these snapshots, and the WAL up to the entry `last`. For a revision, only the replay
     /// finds that entry.
     Wal { timeline: Box<Timeline>, fulls: Vec<Full>, last: Option<RaftIndex> },
-    /// Backups of etcd-druid. `sizes` has the size of each delta. `bypass` leads to the same state
-    /// from an older full snapshot, in case that of `chain` is damaged.
-    Druid { chain: druid::Chain, sizes: Vec<u64>, bypass: Option<druid::Chain> },
+    /// Backups of etcd-druid. `sizes` has the size of each delta. `fallback` leads to the same
+    /// state from an older full snapshot, in case that of `chain` is damaged.
+    Druid { chain: druid::Chain, sizes: Vec<u64>, fallback: Option<druid::Chain> },
 }
 
 /// A recovered state, and its time.
@@ -109,8 +109,9 @@ impl Prepared {
                 let size = |delta: &druid::Snapshot| catalog.snapshots.get(&delta.name).copied();
                 let sizes =
                     chain.changes.iter().map(|delta| size(delta).unwrap_or(AHEAD)).collect();
-                let bypass = druid::bypass(catalog.not_imported(), &chain, target);
-                Source::Druid { chain, sizes, bypass }
+                let fallback =
+                    druid::fallback_chain(catalog.snapshot_names_except_imports(), &chain, target);
+                Source::Druid { chain, sizes, fallback }
             }
         };
 
@@ -145,7 +146,7 @@ impl Prepared {
 
         // Only a snapshot that is certainly not past the revision will do. It may have a higher
         // revision than its name says, because of writes while it was requested.
-        let highest_in = |full: &Full| full.highest_revision_at(full.at_most);
+        let highest_in = |full: &Full| full.highest_revision_at(full.max_index);
         let Some(full) = fulls.iter().find(|full| highest_in(full) <= wanted) else {
             let certain = fulls.iter().map(highest_in).min().unwrap_or(wanted);
             return Err(PlanBlocker::UncertainRevision { wanted, certain }.into());
@@ -210,13 +211,13 @@ impl Prepared {
                 let plan = RestorePlan { snapshot, extent: timeline.extent(), moment: self.moment };
                 (recovered, time, skipped, lacks_v2, Some(plan))
             }
-            Source::Druid { chain, sizes, bypass } => {
+            Source::Druid { chain, sizes, fallback } => {
                 let mut skipped = Vec::new();
                 let mut result = recover_of_druid(&recovery, chain, sizes, self.target).await;
                 if let Err(damage @ (RecoveryError::Snapshot(_) | RecoveryError::Database(_))) =
                     result
                 {
-                    let Some(longer) = bypass else {
+                    let Some(longer) = fallback else {
                         let revision = chain.full.revision;
                         return Err(RecoveryError::Full { cause: Box::new(damage), revision });
                     };
@@ -305,7 +306,7 @@ pub(super) fn time_of_state(
     // A time by which the entry had been applied: from a mark, else from the snapshot if that
     // contains the entry, else from the name of a later part.
     let applied_by = marks.iter().find(|mark| mark.raft_index() >= index).map(time_of);
-    let applied_by = applied_by.or_else(|| (index <= full.at_least).then_some(full.taken));
+    let applied_by = applied_by.or_else(|| (index <= full.min_index).then_some(full.taken));
     let applied_by = applied_by.or_else(|| find_time_after(timeline, index, from));
 
     let (from, until) = match (target, applied_by) {
@@ -347,7 +348,7 @@ async fn find_index(
 
     let mut marks = vec![full.mark()];
     if time <= timeline.reach(full).until && time > full.taken {
-        for part in timeline.parts_around(time).iter().filter(|part| part.last >= full.at_least) {
+        for part in timeline.parts_around(time).iter().filter(|part| part.last >= full.min_index) {
             marks.extend(read_part(store, timeline.directory(), part).await?.marks());
         }
     }

@@ -18,7 +18,7 @@ use tokio::net::TcpSocket;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::request::{ENTRY_NORMAL, NO_SPACE, disarm, requests_that_save_index, track_alarms};
-use super::tools::{Etcd, Member, Tools, ToolsError, reserve_port};
+use super::tools::{EtcdProcess, Member, Tools, ToolsError, reserve_port};
 use crate::backup::data_dir::{database, wal};
 use crate::base::member::{ClusterId, MemberId};
 use crate::base::pb::etcdserverpb::AlarmMember;
@@ -57,7 +57,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// A running etcd, which is killed on drop.
 pub(super) struct Replica {
-    etcd: Etcd,
+    etcd: EtcdProcess,
     data: PathBuf,
     peer: Peer,
     /// The raft message that is sent next, with the queued entries.

@@ -97,13 +97,13 @@ impl Retention {
             .filter(|(position, full)| !self.fulls.keep(*position, full, &timeline.fulls, now));
         let expired = expired.map(|(_, full)| full);
         let parts: Vec<&Part> =
-            timeline.parts.iter().filter(|part| part.last < oldest_with_wal.at_least).collect();
+            timeline.parts.iter().filter(|part| part.last < oldest_with_wal.min_index).collect();
 
         // A snapshot that is lost or otherwise unusable expires once a later one has all its
         // entries.
         let superseded = timeline.unusable.iter().filter(|full| {
             let mut later = timeline.fulls.iter().filter(|later| later.taken > full.taken);
-            later.any(|later| later.at_least >= full.at_most)
+            later.any(|later| later.min_index >= full.max_index)
         });
 
         // A note about WAL entries expires with those entries.
@@ -139,7 +139,7 @@ impl Retention {
                 objects.extend(if has_wholly_expired {
                     let notes =
                         other.notes.iter().filter(|note| !prevents_second_restore(catalog, note));
-                    to_objects(other, &other.parts, other.described(), notes)
+                    to_objects(other, &other.parts, other.all_fulls(), notes)
                 } else {
                     self.expired(other, now)
                 });
@@ -188,7 +188,7 @@ fn is_outdated(note: &Note, timeline: &Timeline, now: Timestamp) -> bool {
 /// that take a snapshot of the same revision in the same second describe one file.
 fn is_still_described(catalog: &Catalog, expired: &[Object], snapshot: &str) -> bool {
     catalog.timelines.iter().any(|timeline| {
-        timeline.described().any(|full| {
+        timeline.all_fulls().any(|full| {
             full.snapshot_name() == snapshot
                 && !expired.contains(&Object::Full(timeline.directory(), *full))
         })
@@ -224,7 +224,7 @@ mod tests {
         let fulls = (0..24).map(|hour| {
             let index = u64::try_from(hour * 100).unwrap();
             let full = full_at(index, 1, hour * HOUR);
-            Object::Full(CLUSTER, Full { at_most: full.at_least + 3, ..full })
+            Object::Full(CLUSTER, Full { max_index: full.min_index + 3, ..full })
         });
 
         let parts = (0..48).map(|half| {

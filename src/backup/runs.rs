@@ -42,11 +42,11 @@ impl Runs {
 
     /// Returns how far the WAL after a snapshot leads.
     pub(super) fn reach(&self, full: &Full) -> Reach {
-        let run = self.0.get(self.0.partition_point(|run| run.last < full.at_least));
-        let run = run.filter(|run| run.first <= full.at_least + 1);
+        let run = self.0.get(self.0.partition_point(|run| run.last < full.min_index));
+        let run = run.filter(|run| run.first <= full.min_index + 1);
         match run {
             Some(run) => Reach { last: run.last, until: run.until.max(full.taken) },
-            None => Reach { last: full.at_least, until: full.taken },
+            None => Reach { last: full.min_index, until: full.taken },
         }
     }
 }
@@ -65,8 +65,11 @@ mod tests {
 
     const CLUSTER: ClusterId = ClusterId(7);
 
-    fn full(at_least: u64, at_most: u64, taken: i64) -> Object {
-        Object::Full(CLUSTER, Full { at_most: RaftIndex(at_most), ..full_at(at_least, 1, taken) })
+    fn full(min_index: u64, max_index: u64, taken: i64) -> Object {
+        Object::Full(
+            CLUSTER,
+            Full { max_index: RaftIndex(max_index), ..full_at(min_index, 1, taken) },
+        )
     }
 
     fn part(first: u64, last: u64, until: i64) -> Object {
@@ -77,7 +80,7 @@ mod tests {
     fn end(timeline: &Timeline) -> (u64, Timestamp) {
         let full = &timeline.fulls[0];
         let chain = timeline.chain(full);
-        let last = chain.iter().map(|part| part.last).fold(full.at_least, Ord::max);
+        let last = chain.iter().map(|part| part.last).fold(full.min_index, Ord::max);
         let until = chain.iter().map(|part| part.until).fold(full.taken, Timestamp::max);
         (last.0, until)
     }
@@ -122,7 +125,7 @@ mod tests {
             part(61, 70, 510),
         ];
         let timeline = timeline_of(&objects);
-        let found = |target| best_full(&timeline, target).map(|full| full.at_least.0);
+        let found = |target| best_full(&timeline, target).map(|full| full.min_index.0);
         assert_eq!(found(Target::Latest), Ok(60));
         assert_eq!(found(Target::Time(at_second(150))), Ok(10));
         assert_eq!(found(Target::Time(at_second(195))), Ok(25));

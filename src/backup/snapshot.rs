@@ -141,17 +141,18 @@ pub(super) async fn upload(
     }
 
     let before = status_if_intact(endpoint).await?;
-    let header =
-        before.header.ok_or_else(|| EtcdError::odd(endpoint.url(), "a status without a header"))?;
+    let header = before
+        .header
+        .ok_or_else(|| EtcdError::unexpected_answer(endpoint.url(), "a status without a header"))?;
     let mut snapshot = endpoint.snapshot().await?;
 
     // Once the first piece arrives, etcd has chosen the state of the snapshot. So its last entry
     // lies between the applied indices before the request and now.
     let first = snapshot.next().await?.unwrap_or_default();
     let taken = now_in_seconds();
-    let at_least = RaftIndex(before.raft_applied_index);
-    let at_most = RaftIndex(endpoint.status().await?.raft_applied_index);
-    let full = Full { at_least, at_most, revision: header.revision, taken };
+    let min_index = RaftIndex(before.raft_applied_index);
+    let max_index = RaftIndex(endpoint.status().await?.raft_applied_index);
+    let full = Full { min_index, max_index, revision: header.revision, taken };
 
     let mut upload = store.upload(&full.snapshot_name())?;
     let copied = stop.run_until_cancelled(Box::pin(async {
@@ -187,7 +188,7 @@ pub(super) async fn upload(
     let hash = hash.inspect_err(
         |error| tracing::info!(fault = %error, "this snapshot has no hash to be compared with"),
     );
-    let check = hash.ok().map(|hash| Check { index: at_least, hash });
+    let check = hash.ok().map(|hash| Check { index: min_index, hash });
     let member = MemberId(header.member_id);
     let description = Metadata { check, lacks_v2, ..Metadata::new(before.version, member, copied) };
     Ok(Taken { cluster: ClusterId(header.cluster_id), full, description })

@@ -64,7 +64,7 @@ fn times_of(timeline: &Timeline, wanted: &str) -> impl Iterator<Item = Timestamp
 
 /// Returns the time of a timeline's first snapshot or of its note `began`, whichever is earlier.
 fn find_beginning(timeline: &Timeline) -> Option<Timestamp> {
-    timeline.described().map(|full| full.taken).chain(times_of(timeline, BEGAN)).min()
+    timeline.all_fulls().map(|full| full.taken).chain(times_of(timeline, BEGAN)).min()
 }
 
 /// Whether every snapshot's revision is at least 2 below its index, as in a cluster that began
@@ -73,8 +73,8 @@ fn find_beginning(timeline: &Timeline) -> Option<Timestamp> {
 /// WAL, but keeps its revisions.
 fn may_have_begun_empty(timeline: &Timeline) -> bool {
     timeline
-        .described()
-        .all(|full| full.revision.unsigned_abs().saturating_add(2) <= full.at_most.0)
+        .all_fulls()
+        .all(|full| full.revision.unsigned_abs().saturating_add(2) <= full.max_index.0)
 }
 
 /// Whether a note of releases up to 0.8.0 may be deleted, because the timeline has a later backup.

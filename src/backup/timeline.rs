@@ -5,9 +5,9 @@
 //! same id is another timeline, whose directory is the cluster's id plus the timeline's number.
 //!
 //! A timeline has three kinds of objects. A *full* describes a snapshot, which is stored
-//! separately, and whose last entry has an index from `at_least` to `at_most`. A *part* has a range
-//! of the WAL, and *marks*, which say which entry was applied at which time. A *note* is an empty
-//! object whose name states a fact.
+//! separately, and whose last entry has an index from `min_index` to `max_index`. A *part* has a
+//! range of the WAL, and *marks*, which say which entry was applied at which time. A *note* is an
+//! empty object whose name states a fact.
 
 use std::collections::BTreeMap;
 
@@ -70,16 +70,16 @@ impl Timeline {
         // only within one history, and only the notes of members prove that there is just one.
         let is_one_history = notes.iter().any(|note| matches!(note, Note::Member(_)));
         if is_one_history {
-            fulls.sort_by_key(|full| (full.at_most, full.taken));
+            fulls.sort_by_key(|full| (full.max_index, full.taken));
         } else {
-            fulls.sort_by_key(|full| (full.taken, full.at_most));
+            fulls.sort_by_key(|full| (full.taken, full.max_index));
         }
         let mut highest_earlier = RaftIndex::default();
         let (fulls, unusable) = fulls.into_iter().partition(|full| {
             // A snapshot can be behind an earlier snapshot: release 0.1.0 also took snapshots of a
             // member without a quorum, and of a rewound cluster.
-            let is_usable = full.at_most >= highest_earlier && exists(full);
-            highest_earlier = highest_earlier.max(full.at_least);
+            let is_usable = full.max_index >= highest_earlier && exists(full);
+            highest_earlier = highest_earlier.max(full.min_index);
             is_usable
         });
 
@@ -100,18 +100,18 @@ impl Timeline {
 
     /// Whether the timeline has more than notes.
     pub(crate) fn has_backups(&self) -> bool {
-        self.described().next().is_some() || !self.parts.is_empty()
+        self.all_fulls().next().is_some() || !self.parts.is_empty()
     }
 
     /// Returns all snapshots that the store describes, whether they can be used or not.
-    pub(crate) fn described(&self) -> impl Iterator<Item = &Full> {
+    pub(crate) fn all_fulls(&self) -> impl Iterator<Item = &Full> {
         self.fulls.iter().chain(&self.unusable).chain(&self.undecryptable)
     }
 
     /// Returns the WAL that follows a full snapshot without a gap, the oldest part first.
     pub(crate) fn chain(&self, full: &Full) -> Vec<Part> {
         let mut chain = Vec::new();
-        let mut last = full.at_least;
+        let mut last = full.min_index;
         let mut until = full.taken;
         for part in &self.parts {
             // A part without entries still shows that nothing was written until the part's time.
@@ -128,8 +128,8 @@ impl Timeline {
 
     /// Whether a snapshot has fewer entries than an earlier snapshot.
     pub(crate) fn is_behind(&self, full: &Full) -> bool {
-        self.described()
-            .any(|earlier| earlier.taken <= full.taken && earlier.at_least > full.at_most)
+        self.all_fulls()
+            .any(|earlier| earlier.taken <= full.taken && earlier.min_index > full.max_index)
     }
 
     /// Returns the last entry and the last time that the WAL after a snapshot leads to.
@@ -140,7 +140,7 @@ impl Timeline {
     /// Returns the lowest and the highest index that any object has. `None` if there are only
     /// notes.
     pub(crate) fn indices(&self) -> Option<(RaftIndex, RaftIndex)> {
-        let fulls = self.described().map(|full| (full.at_least, full.at_least));
+        let fulls = self.all_fulls().map(|full| (full.min_index, full.min_index));
         // A part begins with the state before its first entry.
         let parts = self.parts.iter().map(|part| (part.first - 1, part.last));
         fulls
@@ -151,15 +151,15 @@ impl Timeline {
     /// Returns a revision that the timeline's backups don't exceed.
     pub(super) fn highest_revision(&self) -> i64 {
         let last = self.indices().map_or_default(|(_, last)| last);
-        let highest = |full: &Full| full.highest_revision_at(last.max(full.at_most));
-        self.described().map(highest).max().unwrap_or_default()
+        let highest = |full: &Full| full.highest_revision_at(last.max(full.max_index));
+        self.all_fulls().map(highest).max().unwrap_or_default()
     }
 
     /// Returns the time of the newest snapshot or part. Unlike [`Self::newest`], this may be a time
     /// that can't be recovered.
     pub(crate) fn end(&self) -> Option<Timestamp> {
         let parts = self.parts.iter().map(|part| part.until);
-        self.described().map(|full| full.taken).chain(parts).max()
+        self.all_fulls().map(|full| full.taken).chain(parts).max()
     }
 
     /// Returns the newest moment that can be recovered, or `None` without a full snapshot.

@@ -64,12 +64,12 @@ pub enum ToolsError {
 
 /// An etcd process that replays a WAL. It serves no clients, and is killed on drop.
 #[derive(Debug)]
-pub(crate) struct Etcd {
+pub(crate) struct EtcdProcess {
     process: Child,
     log: PathBuf,
 }
 
-impl Etcd {
+impl EtcdProcess {
     /// Returns an error if etcd has exited.
     pub(crate) fn check(&mut self) -> Result<(), ToolsError> {
         match self.process.try_wait() {
@@ -179,7 +179,7 @@ impl Tools {
         data: &Path,
         peer_url: &str,
         log: &Path,
-    ) -> Result<Etcd, ToolsError> {
+    ) -> Result<EtcdProcess, ToolsError> {
         let mut command = self.command(&self.etcd);
         // `--max-wals=0` leaves old WAL files to the caller. etcd would delete them only every 30
         // seconds, and exits if one is already gone.
@@ -207,7 +207,7 @@ impl Tools {
 
         // A terminal's interrupt must not reach etcd before this process.
         let process = command.process_group(0).spawn().map_err(not_run)?;
-        Ok(Etcd { process, log: log.to_owned() })
+        Ok(EtcdProcess { process, log: log.to_owned() })
     }
 
     /// Creates a data directory from a database.

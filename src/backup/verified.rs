@@ -101,12 +101,12 @@ async fn replay(
     checks.extend(description.check);
 
     // If the WAL reaches the next snapshot, the replay stops there, and must lead to that
-    // snapshot's hash. A snapshot's last entry has an index from `at_least` to `at_most`, or
-    // `at_most + 1` if etcd was just applying that entry.
+    // snapshot's hash. A snapshot's last entry has an index from `min_index` to `max_index`, or
+    // `max_index + 1` if etcd was just applying that entry.
     if let Some(next_full) = next_full
-        && next_full.at_least <= last_index
+        && next_full.min_index <= last_index
     {
-        last_index = last_index.min(next_full.at_most + 1);
+        last_index = last_index.min(next_full.max_index + 1);
         checks.extend(read_description(recovery.store, recovery.cluster, next_full).await?.check);
     }
 
@@ -169,7 +169,7 @@ async fn find_unnoted_gaps(
 
 /// Whether a part belongs to the unbroken WAL after one of these snapshots.
 fn follows_snapshot(timeline: &Timeline, fulls: &[Full], part: &Part) -> bool {
-    fulls.iter().any(|full| full.at_least <= part.last && part.last <= timeline.reach(full).last)
+    fulls.iter().any(|full| full.min_index <= part.last && part.last <= timeline.reach(full).last)
 }
 
 /// Whether one of the recoverable periods has a whole second in the gap, at or after

@@ -211,7 +211,7 @@ async fn build_context(
 
     let search_path = std::env::var_os("PATH").unwrap_or_default();
     let mode = |port| Mode {
-        is_plain: args.plain.contains(&port),
+        listens_without_tls: args.plain.contains(&port),
         is_automatic: args.auto_tls.contains(&port),
     };
     let modes = Modes {
@@ -230,7 +230,7 @@ async fn build_context(
 
     // With `--plain clients`, the client Service (the first endpoint) may lead to a member with or
     // without TLS. So also try the Service by plain HTTP.
-    if modes.clients.is_plain
+    if modes.clients.listens_without_tls
         && let Some(service) = endpoints.first()
     {
         let plain = Scheme::Http.applied_to(service);
@@ -252,7 +252,7 @@ async fn build_context(
         ),
         mounted,
         listen: url_host(address),
-        patience: Duration::from_secs(args.stalled_after),
+        progress_timeout: Duration::from_secs(args.stalled_after),
         tell_port: Some(port_sender),
     }
 }

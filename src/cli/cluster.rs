@@ -598,7 +598,7 @@ impl BackgroundTasks {
 
         self.controller_user.clone_from(&cluster.user);
         self.add_metrics(move |registry| metrics.register(registry));
-        self.add_metrics(move |registry| lease_metrics.register_for_loop(registry));
+        self.add_metrics(move |registry| lease_metrics.register_for_controller(registry));
         self.attached.conditions.push(Arc::new(readiness::watching(health)));
         self.report_lease("controller-lease", &elector);
 

@@ -64,8 +64,8 @@ pub(super) fn run(args: &Args) -> Result<(), CommandError> {
 }
 
 async fn kubectl_exec_command(args: &Args) -> Result<Command, CommandError> {
-    let named = args.etcd.connect().await?;
-    let etcd = named.etcd().await?;
+    let remote = args.etcd.connect().await?;
+    let etcd = remote.etcd().await?;
     let pod = etcd.pod_name(ordinal(&etcd, args.member.as_deref())?);
 
     let mut command = args.etcd.cluster.kubectl();
@@ -74,7 +74,7 @@ async fn kubectl_exec_command(args: &Args) -> Result<Command, CommandError> {
         "--stdin",
         &pod,
         "--namespace",
-        &named.namespace,
+        &remote.namespace,
         "--container",
         CONTAINER,
     ]);

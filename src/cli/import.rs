@@ -12,7 +12,7 @@ use super::format::yaml;
 use super::output::print_as_is;
 use super::progress::{end_progress, show_items};
 use super::{CommandError, run_until_done};
-use crate::admin::import::{Import, Survey, Wish, has_automatic_tls, plan};
+use crate::admin::import::{Import, ImportRequest, Survey, has_automatic_tls, plan};
 use crate::agent::membership::comparison::ComparisonOptions;
 use crate::base::member::comparison::Verdict;
 use crate::base::telemetry;
@@ -92,7 +92,7 @@ pub(super) fn run(args: Args) -> Result<(), CommandError> {
 
         let survey = survey.map_err(|error| CommandError::Failed(escaped(&error.to_string())))?;
         let peers = survey.members.iter().flat_map(|member| &member.peer_urls);
-        let wish = Wish {
+        let request = ImportRequest {
             peer_auto_tls: if args.peer_auto_tls {
                 Some(true)
             } else {
@@ -106,7 +106,7 @@ pub(super) fn run(args: Args) -> Result<(), CommandError> {
             patch: args.patch,
             endpoints: urls,
         };
-        print_import(&survey, &plan(&survey, &wish))
+        print_import(&survey, &plan(&survey, &request))
     })
 }
 

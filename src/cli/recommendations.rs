@@ -44,8 +44,8 @@ fn describe(Item { namespace, name, recommendation }: &Item) -> String {
 
 pub(super) fn run(args: Args) -> Result<(), CommandError> {
     run_until_done(async move {
-        let named = args.which.connect().await?;
-        let objects = args.which.read(&named).await?;
+        let remote = args.which.connect().await?;
+        let objects = args.which.read(&remote).await?;
 
         let mut items = Vec::new();
         let mut unreadable = Vec::new();
@@ -68,7 +68,7 @@ pub(super) fn run(args: Args) -> Result<(), CommandError> {
 
         let text = match args.output.document(&items)? {
             Some(document) => document,
-            None if objects.is_empty() => args.which.describe_none(&named) + "\n",
+            None if objects.is_empty() => args.which.describe_none(&remote) + "\n",
             None if items.is_empty() && unreadable.is_empty() => {
                 "There are no recommendations.\n".to_owned()
             }

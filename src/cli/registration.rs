@@ -147,9 +147,9 @@ pub(super) fn run(args: &Args) -> Result<(), CommandError> {
 
 async fn check(args: &Args, shipped: Registration) -> Result<(), CommandError> {
     // The name is empty, since the check is about no particular Etcd.
-    let named = args.cluster.connect("").await?;
+    let remote = args.cluster.connect("").await?;
     let mut checker =
-        Checker::new(named.cluster.client, named.namespace, args.patch.clone(), shipped);
+        Checker::new(remote.cluster.client, remote.namespace, args.patch.clone(), shipped);
     let start = Instant::now();
     loop {
         let report = checker.check().await?;

@@ -33,7 +33,7 @@ use super::output::{ColorArgs, print_as_is};
 use super::review::read;
 use super::rules::LevelArgs;
 use super::{CommandError, failed, run_until_done, usage};
-use crate::base::member::stamp::VALID as REPORT_LIFETIME;
+use crate::base::member::stamp::REPORT_LIFETIME;
 use crate::base::member::{MEMBER_REPORT, Report as MemberReport};
 use crate::base::telemetry;
 use crate::base::text::escaped;

@@ -33,13 +33,13 @@ pub(super) struct Args {
 }
 
 pub(super) async fn report(args: Args) -> Result<(), CommandError> {
-    let named = args.etcd.connect().await?;
-    let report = Report::collect(&named, &args.controller_namespace, VERSION).await?;
+    let remote = args.etcd.connect().await?;
+    let report = Report::collect(&remote, &args.controller_namespace, VERSION).await?;
 
     let title = format!(
         "report-{}-{}-{}",
-        named.namespace,
-        named.name,
+        remote.namespace,
+        remote.name,
         Timestamp::now().strftime("%Y%m%d-%H%M%S")
     );
     let path = args.file.unwrap_or_else(|| format!("{title}.zip").into());

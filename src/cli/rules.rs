@@ -176,7 +176,7 @@ impl RulesArgs {
         // An empty name turns the rules for the controller on, without naming a user.
         let unknown_user = self.with_controller.then(String::new);
         Settings {
-            allowed_images: given(self.allowed_images.clone()),
+            allowed_images: non_blank_items(self.allowed_images.clone()),
             deletion_protection: self.deletion_protection,
             controller_user: self.controller_user.clone().or(controller_user).or(unknown_user),
         }
@@ -189,6 +189,6 @@ pub(super) fn names_nothing(list: &[String]) -> bool {
 }
 
 /// Trims the items of a list and drops blank ones: `a,,b` and `a, b` become `a` and `b`.
-pub(super) fn given(list: Vec<String>) -> Vec<String> {
+pub(super) fn non_blank_items(list: Vec<String>) -> Vec<String> {
     list.into_iter().map(|item| item.trim().to_owned()).filter(|item| !item.is_empty()).collect()
 }

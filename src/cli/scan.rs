@@ -8,7 +8,9 @@ use clap::builder::BoolishValueParser;
 use super::cluster::AllowanceArgs;
 use super::format::Output;
 use super::output::print_as_is;
-use super::rules::{EmptyFlagError, LevelArgs, RULES, given, names_nothing, warn_of_ended_levels};
+use super::rules::{
+    EmptyFlagError, LevelArgs, RULES, names_nothing, non_blank_items, warn_of_ended_levels,
+};
 use super::which::{ClusterAccess, WHICH};
 use super::{CommandError, run_until_done, usage};
 use crate::admin::remote::RemoteError;
@@ -73,13 +75,13 @@ pub(super) fn run(args: Args) -> Result<(), CommandError> {
     run_until_done(async move {
         let unreadable =
             |error: CallError| CommandError::Unreadable(RemoteError::from(error).to_string());
-        let named = args
+        let remote = args
             .cluster
             .connect("")
             .await
             .map_err(|error| CommandError::Unreadable(error.to_string()))?;
         let etcds =
-            list(&named.cluster.client, args.cluster.namespace()).await.map_err(unreadable)?;
+            list(&remote.cluster.client, args.cluster.namespace()).await.map_err(unreadable)?;
         if etcds.is_empty()
             && let Some(namespace) = args.cluster.namespace()
         {
@@ -91,10 +93,10 @@ pub(super) fn run(args: Args) -> Result<(), CommandError> {
 
         let has_controller = match args.with_controller {
             Some(has_controller) => has_controller,
-            None => has_own_crd(&named.cluster.client).await.map_err(unreadable)?,
+            None => has_own_crd(&remote.cluster.client).await.map_err(unreadable)?,
         };
         let rules = Settings {
-            allowed_images: given(args.allowed_images),
+            allowed_images: non_blank_items(args.allowed_images),
             // `Some` turns the rules for etcd-warden's controller on. The name can be empty, since
             // a scan has no request whose user could match it.
             controller_user: has_controller.then(String::new),

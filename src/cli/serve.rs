@@ -26,7 +26,7 @@ use super::cluster::{
     self, BackgroundTasks, CLUSTER, CONTROLLER, CertificateArgs, ClusterArgs, ControllerArgs,
 };
 use super::logs::LogArgs;
-use super::rules::{EmptyFlagError, EnforcementArgs, RulesArgs, given, names_nothing};
+use super::rules::{EmptyFlagError, EnforcementArgs, RulesArgs, names_nothing, non_blank_items};
 use super::values::{address, at_least_one, bytes, duration, host};
 use super::{CommandError, NAME, banner, environment, failed, run_until_done, stored, usage};
 use crate::base::telemetry;
@@ -563,7 +563,7 @@ fn build_config(
         MinimumVersion::V1_3 => TlsVersion::V1_3,
     };
 
-    let clients = tls.client_ca.map(|ca| Clients { ca, names: given(tls.client_names) });
+    let clients = tls.client_ca.map(|ca| Clients { ca, names: non_blank_items(tls.client_names) });
     let AuditArgs { audit, audit_log, audit_max_size, audit_max_files, .. } = auditing;
     let to_stdout = audit_log.as_os_str() == "-";
     let (target, format) = match (to_stdout, output) {

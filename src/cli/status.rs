@@ -14,7 +14,7 @@ use super::which::Selection;
 use super::{CommandError, run_until_done};
 use crate::admin::overview::row::{Row, ranked, table};
 use crate::admin::overview::{Ages, Line, Mark};
-use crate::admin::remote::{ControllerLease, Named};
+use crate::admin::remote::{ControllerLease, RemoteEtcd};
 
 const WATCHING: &str = "Watching";
 const OUTPUT: &str = "Output";
@@ -62,30 +62,34 @@ async fn show(args: &Args) -> Result<(), CommandError> {
         )));
     }
 
-    let named = args.which.connect().await?;
+    let remote = args.which.connect().await?;
     let mut screen = Screen::from_args(args);
     if args.which.name.is_none() {
-        return list(args, &named, &mut screen).await;
+        return list(args, &remote, &mut screen).await;
     }
 
-    let first = named.summary().await?;
+    let first = remote.summary().await?;
     screen.show(&first, |ages| first.lines(ages))?;
-    if args.watch { follow(args, &named, &first.uid, &mut screen).await } else { Ok(()) }
+    if args.watch { follow(args, &remote, &first.uid, &mut screen).await } else { Ok(()) }
 }
 
-/// Shows a row for each Etcd, the unhealthy Etcds first. `named` only supplies the client and the
+/// Shows a row for each Etcd, the unhealthy Etcds first. `remote` only supplies the client and the
 /// namespace.
-async fn list(args: &Args, named: &Named, screen: &mut Screen<'_>) -> Result<(), CommandError> {
+async fn list(
+    args: &Args,
+    remote: &RemoteEtcd,
+    screen: &mut Screen<'_>,
+) -> Result<(), CommandError> {
     // Only a failure of the first read ends the command.
-    let mut found = Ok(args.which.read(named).await?);
+    let mut found = Ok(args.which.read(remote).await?);
     loop {
         match found {
             Ok(objects) => {
-                let lease = ControllerLease::find(&named.cluster.client).await;
+                let lease = ControllerLease::find(&remote.cluster.client).await;
                 let why_no_controller = |namespace: &str| lease.as_ref()?.absence(namespace);
                 let rows = ranked(objects.iter().map(Row::read), why_no_controller);
                 let none =
-                    || vec![Line { mark: Mark::Plain, text: args.which.describe_none(named) }];
+                    || vec![Line { mark: Mark::Plain, text: args.which.describe_none(remote) }];
                 screen.show(&rows, |_| if rows.is_empty() { none() } else { table(&rows) })?;
             }
             Err(error) => screen.note(&format!("{error}; asked again"))?,
@@ -96,7 +100,7 @@ async fn list(args: &Args, named: &Named, screen: &mut Screen<'_>) -> Result<(),
         }
 
         tokio::time::sleep(args.interval).await;
-        found = args.which.read(named).await;
+        found = args.which.read(remote).await;
     }
 }
 
@@ -104,7 +108,7 @@ async fn list(args: &Args, named: &Named, screen: &mut Screen<'_>) -> Result<(),
 /// tries again.
 async fn follow(
     args: &Args,
-    etcd: &Named,
+    etcd: &RemoteEtcd,
     uid: &str,
     screen: &mut Screen<'_>,
 ) -> Result<(), CommandError> {

@@ -79,13 +79,13 @@ impl Args {
     /// Opens what the page shows: a backup store, audit records, and a Kubernetes cluster.
     async fn open(&self) -> Result<Sources, CommandError> {
         let store = match &self.store {
-            Some(StoreName::At(location)) => {
+            Some(StoreName::Location(location)) => {
                 let store = self.access.open(location).map_err(failed)?;
                 // The page repeats these arguments in the commands that it suggests.
                 let arguments = [vec![location.to_string()], self.access.flags()].concat();
                 Some((store, arguments))
             }
-            Some(StoreName::Of(name)) => {
+            Some(StoreName::EtcdName(name)) => {
                 return Err(CommandError::Usage(format!(
                     "--store {name}: give a URL, or a path with a slash. An Etcd's backups are on \
                      its own page"
@@ -130,10 +130,10 @@ impl Args {
             }
         };
 
-        let cluster = cluster.map(|named| {
+        let cluster = cluster.map(|remote| {
             let fleet =
-                Arc::new(Fleet::new(named.cluster.client.clone(), self.cluster.namespace()));
-            (named, fleet)
+                Arc::new(Fleet::new(remote.cluster.client.clone(), self.cluster.namespace()));
+            (remote, fleet)
         });
 
         let mut token = [0; 16];

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::process::Command;
 
 use super::{CommandError, failed};
-use crate::admin::remote::{Named, RemoteError};
+use crate::admin::remote::{RemoteError, RemoteEtcd};
 use crate::base::kubernetes::{CallError, Cluster};
 use crate::base::text::escaped;
 use crate::controller::CollectError;
@@ -37,25 +37,28 @@ pub(super) struct Selection {
 }
 
 impl Selection {
-    pub(super) async fn connect(&self) -> Result<Named, CommandError> {
+    pub(super) async fn connect(&self) -> Result<RemoteEtcd, CommandError> {
         self.cluster.connect(self.name.as_deref().unwrap_or_default()).await
     }
 
-    pub(super) async fn read(&self, named: &Named) -> Result<Vec<DynamicObject>, RemoteError> {
+    pub(super) async fn read(
+        &self,
+        remote: &RemoteEtcd,
+    ) -> Result<Vec<DynamicObject>, RemoteError> {
         match self.name {
-            Some(_) => Ok(vec![named.read().await?]),
-            None => named.list(self.all_namespaces).await,
+            Some(_) => Ok(vec![remote.read().await?]),
+            None => remote.list(self.all_namespaces).await,
         }
     }
 
     /// Returns the message for a selection without Etcds.
-    pub(super) fn describe_none(&self, named: &Named) -> String {
+    pub(super) fn describe_none(&self, remote: &RemoteEtcd) -> String {
         if self.all_namespaces {
             return "There is no Etcd in any namespace.".to_owned();
         }
         format!(
             "There is no Etcd in the namespace {}: --all-namespaces looks everywhere.",
-            escaped(&named.namespace)
+            escaped(&remote.namespace)
         )
     }
 }
@@ -98,7 +101,7 @@ pub(super) struct ClusterAccess {
 
 impl EtcdArgs {
     /// Connects to the Etcd's Kubernetes cluster, with the user's kubeconfig.
-    pub(super) async fn connect(&self) -> Result<Named, CommandError> {
+    pub(super) async fn connect(&self) -> Result<RemoteEtcd, CommandError> {
         self.cluster.connect(&self.name).await
     }
 }
@@ -126,11 +129,11 @@ impl ClusterAccess {
 
     /// Connects with the user's kubeconfig. `name` is the Etcd's, or empty for a command that is
     /// about no particular Etcd.
-    pub(super) async fn connect(&self, name: &str) -> Result<Named, CommandError> {
+    pub(super) async fn connect(&self, name: &str) -> Result<RemoteEtcd, CommandError> {
         let cluster = Cluster::of_person(self.kubeconfig.as_deref(), self.context.as_deref()).await;
         let cluster = cluster.map_err(failed)?;
         let namespace = self.namespace.clone().unwrap_or_else(|| cluster.namespace.clone());
-        Ok(Named { cluster, namespace, name: name.to_owned() })
+        Ok(RemoteEtcd { cluster, namespace, name: name.to_owned() })
     }
 }
 

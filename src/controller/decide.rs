@@ -24,7 +24,7 @@ use super::status::stall::find_obstacle;
 use super::status::{
     EtcdEvent, events, status, takeover_phase, takeover_status, time_to_late_backup,
 };
-use crate::base::member::stamp::RENEWED;
+use crate::base::member::stamp::REPORT_RENEW_INTERVAL;
 use crate::etcd::{ConditionType, Operation, OwnedCondition, OwnedStatus};
 
 /// How soon an Etcd is reconciled again during a takeover. Objects of etcd-druid aren't watched.
@@ -141,7 +141,8 @@ pub(crate) fn decide(inputs: Inputs) -> Reconciled {
 
     // New security settings, and a succession's stop of all pods, are ordinary applies and so count
     // as reversible. But they too must be decided on a fresh read.
-    let stops_pods = observed.inputs.held_pods() == Some(0) && !observed.inputs.pods.is_empty();
+    let stops_pods =
+        observed.inputs.succession_pod_count() == Some(0) && !observed.inputs.pods.is_empty();
     let min_risk = if observed.security.is_changed || stops_pods {
         Risk::Irreversible
     } else {
@@ -271,11 +272,12 @@ fn untried(observed: &Observed, next: Option<&Value>, plan: &Plan, risk: Risk) -
     let is_needed = if inputs.etcd.is_terminating {
         // A deletion changes the template and replaces pods only to let members leave.
         let applies = |write: &Write| matches!(write, Write::Apply { kind: Kind::StatefulSet, .. });
-        plan.is_open(Mechanism::Deletion)
+        plan.is_unfinished(Mechanism::Deletion)
             && (plan.may_delete_pod || plan.writes().iter().any(applies))
     } else {
         // A takeover writes the template itself, and an operation may stop all members.
-        let is_at_work = plan.is_open(Mechanism::Takeover) || plan.is_open(Mechanism::Operation);
+        let is_at_work =
+            plan.is_unfinished(Mechanism::Takeover) || plan.is_unfinished(Mechanism::Operation);
         let takes_risk = is_at_work && risk > Risk::Reversible;
         next.is_some() || plan.may_delete_pod || takes_risk || lacks_pod(observed)
     };
@@ -325,7 +327,9 @@ fn requeue_after(
 ) -> (Duration, Option<Duration>) {
     let inputs = &observed.inputs;
     let of_mechanisms = plan.open().map(|(mechanism, progress)| match mechanism {
-        Mechanism::Bootstrap | Mechanism::Return | Mechanism::Rollout if !observed.has_members => {
+        Mechanism::Bootstrap | Mechanism::MemberStart | Mechanism::Rollout
+            if !observed.has_members =>
+        {
             REQUEUE_STARTING
         }
         Mechanism::Upgrade => REQUEUE_TURN,
@@ -369,8 +373,8 @@ fn requeue_after(
 
     // No deadline tells when a maintenance window opens, so a rest lasts at most as long as the
     // period at which an agent renews its report.
-    let rest =
-        is_settled.then(|| times.iter().copied().fold(RENEWED.unsigned_abs(), Duration::min));
+    let rest = is_settled
+        .then(|| times.iter().copied().fold(REPORT_RENEW_INTERVAL.unsigned_abs(), Duration::min));
 
     let expiries =
         inputs.pods.iter().filter_map(|pod| pod.time_to_expiry(inputs.now)?.try_into().ok());

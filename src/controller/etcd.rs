@@ -131,7 +131,7 @@ impl Etcd {
 
     /// Counts the source's members: as the status has recorded them at the join, or else as the
     /// spec lists them. Returns 0 once the source has left.
-    pub(super) fn sources(&self) -> usize {
+    pub(super) fn source_member_count(&self) -> usize {
         let status = &self.status;
         if status.holds(ConditionType::SourcesLeft) {
             return 0;

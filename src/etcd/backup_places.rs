@@ -7,7 +7,7 @@ use std::hash::Hash;
 use super::backup_place::BackupPlace;
 
 /// An index of the places at which Etcds have their backups. Fill it with `extend`, and call
-/// [`Self::compare`] before [`Self::near`]. `P` is an owned or a borrowed [`BackupPlace`].
+/// [`Self::find_overlaps`] before [`Self::near`]. `P` is an owned or a borrowed [`BackupPlace`].
 #[derive(Debug)]
 pub(crate) struct BackupPlaces<P = BackupPlace> {
     /// The names of the Etcds that have their backups at each place.
@@ -26,7 +26,7 @@ impl<P> Default for BackupPlaces<P> {
 impl<P: Borrow<BackupPlace> + Clone + Eq + Hash> BackupPlaces<P> {
     /// Records which places overlap. Returns whether two Etcds have the same place, or overlapping
     /// places.
-    pub(crate) fn compare(&mut self) -> bool {
+    pub(crate) fn find_overlaps(&mut self) -> bool {
         let mut buckets: HashMap<_, Vec<&P>> = HashMap::new();
         for place in self.names.keys() {
             buckets.entry(place.borrow().bucket()).or_default().push(place);

@@ -34,7 +34,7 @@ impl Namespaces {
     }
 
     /// Returns the scopes to list or watch: one for each namespace, or a single cluster-wide one.
-    pub(crate) fn extents(&self) -> Vec<WatchScope> {
+    pub(crate) fn watch_scopes(&self) -> Vec<WatchScope> {
         if self.is_limited() {
             self.0.iter().cloned().map(WatchScope::Namespace).collect()
         } else {
@@ -43,7 +43,7 @@ impl Namespaces {
     }
 
     /// Returns the scope whose list or watch covers a managed namespace.
-    pub(crate) fn extent_of(&self, namespace: &str) -> WatchScope {
+    pub(crate) fn watch_scope_of(&self, namespace: &str) -> WatchScope {
         if self.is_limited() {
             WatchScope::Namespace(namespace.to_owned())
         } else {

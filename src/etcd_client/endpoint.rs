@@ -23,7 +23,7 @@ use crate::base::pb::etcdserverpb::{
     MoveLeaderRequest, RangeRequest, ResponseHeader, SnapshotRequest, SnapshotResponse,
     StatusRequest, StatusResponse,
 };
-use crate::base::util::crypto::with_any_version;
+use crate::base::util::crypto::with_any_x509_version;
 use crate::etcd::Release;
 use crate::etcd_client::login::{Login, TokenKey};
 use crate::etcd_client::method::Method;
@@ -153,8 +153,8 @@ impl Endpoint {
         };
 
         let configured = match tls {
-            // `with_any_version` also accepts a client certificate of X.509 version 1.
-            Some((config, verifier)) => with_any_version(|| {
+            // `with_any_x509_version` also accepts a client certificate of X.509 version 1.
+            Some((config, verifier)) => with_any_x509_version(|| {
                 builder.clone().tls_config_with_verifier(config.clone(), Arc::clone(&verifier))
             }),
             None => Ok(builder),
@@ -310,8 +310,9 @@ impl Endpoint {
         let request = MemberAddRequest { peer_urls, is_learner: true };
         let answer: MemberAddResponse =
             self.unary(Method::MemberAdd, CHANGE_TIMEOUT, request).await?;
-        let added =
-            answer.member.ok_or_else(|| EtcdError::odd(&self.url, "an add without a member"))?;
+        let added = answer
+            .member
+            .ok_or_else(|| EtcdError::unexpected_answer(&self.url, "an add without a member"))?;
         let list = List { cluster: self.cluster_id(answer.header)?, members: answer.members };
         Ok((MemberId(added.id), list))
     }

@@ -273,7 +273,7 @@ impl EtcdError {
     }
 
     /// Creates the error for an answer that makes no sense.
-    pub(crate) fn odd(url: &str, what: &str) -> Self {
+    pub(crate) fn unexpected_answer(url: &str, what: &str) -> Self {
         Self::new(Kind::Unknown, format!("{url} answers what makes no sense: {what}"))
     }
 
@@ -284,7 +284,7 @@ impl EtcdError {
 
     /// Returns the message without [`Advice::GiveUser`], for a caller that gives its own advice
     /// about users. Any other advice stays.
-    pub(crate) fn without_advice(&self) -> String {
+    pub(crate) fn without_user_advice(&self) -> String {
         if self.advice == Advice::GiveUser { self.message.clone() } else { self.to_string() }
     }
 

@@ -95,7 +95,7 @@ impl Watch<'_> {
 
         match timeout(time, self.answers.message()).await {
             Ok(Ok(Some(events))) => Ok(events),
-            Ok(Ok(None)) => Err(EtcdError::odd(url, "the end of a watch")),
+            Ok(Ok(None)) => Err(EtcdError::unexpected_answer(url, "the end of a watch")),
             Ok(Err(status)) => Err(EtcdError::of_established(url, &status)),
             Err(_) => Err(EtcdError::late(url, time)),
         }

@@ -2,7 +2,7 @@
 //! lacks.
 
 use super::Linted;
-use super::own::OWN;
+use super::own::LINT_RULES;
 use crate::lint::diagnostics::{Finding, Level};
 
 const OVERLAY_ADVICE: &str = "if an overlay sets it, lint the result of kustomize build";
@@ -30,7 +30,7 @@ fn is_missing(finding: &Finding) -> bool {
 fn is_patched(finding: &Finding, patches: &[String]) -> bool {
     let name =
         finding.field.as_deref().and_then(|field| field.rsplit('.').next()?.split('[').next());
-    let is_of_catalogue = OWN.iter().all(|own| own.id != finding.rule);
+    let is_of_catalogue = LINT_RULES.iter().all(|own| own.id != finding.rule);
     is_of_catalogue && name.is_some_and(|name| patches.iter().any(|patch| has_key(patch, name)))
 }
 

@@ -1,6 +1,6 @@
 //! Finds rules and warnings by id, in the catalogue and among the rules that only `lint` has.
 
-use super::own::OWN;
+use super::own::LINT_RULES;
 use crate::base::text::quoted;
 use crate::base::text::typos::rank_similar;
 use crate::rules::{self, Entry};
@@ -11,7 +11,7 @@ const SUGGESTIONS_MAX: usize = 5;
 
 /// Returns every rule, then every warning, then what only `lint` has, in the order of the tables.
 pub fn entries() -> impl Iterator<Item = Entry> {
-    rules::entries().chain(OWN.iter().map(Entry::from))
+    rules::entries().chain(LINT_RULES.iter().map(Entry::from))
 }
 
 /// An id that no rule or warning has.

@@ -66,7 +66,7 @@ pub use stored::Stored;
 
 pub(crate) use entries::{entries, search, without_brackets};
 pub(crate) use moves::{Move, Moved, Moves};
-pub(crate) use own::OWN;
+pub(crate) use own::LINT_RULES;
 pub(crate) use removed::Removed;
 pub(crate) use stored::EtcdKey;
 
@@ -192,7 +192,7 @@ impl Lint {
         let no_backups = BackupPlaces::default();
         let TextValidation { mut findings, mut counts, mut found_backups, keys, .. } =
             TextValidation::validate_text(self, &file, &source, stored, &no_backups);
-        let do_backups_overlap = found_backups.compare();
+        let do_backups_overlap = found_backups.find_overlaps();
         if do_backups_overlap {
             TextValidation { findings, counts, .. } =
                 TextValidation::validate_text(self, &file, &source, stored, &found_backups);

@@ -67,7 +67,7 @@ const ENCODING: &str = "encoding";
 const JOIN_UNKNOWN: &str = "join-unknown";
 
 /// The rules that only `lint` has.
-pub const OWN: &[OwnRule] = &[
+pub const LINT_RULES: &[OwnRule] = &[
     own!("syntax", Level::Error, "A document isn't YAML or JSON that kubectl can read."),
     own!("unreadable", Level::Error, "A file can't be read, or a folder contains no manifests."),
     own!("left-out", Level::Error, "An object has too many violations to list them all."),

@@ -179,7 +179,7 @@ fn validate_as_sent(
     Unknowns::new(&new, old).replace_dependent_findings(&mut found, || {
         validate_write(&view, None, NO_USER, policy, Vec::new())
     });
-    found.enforce();
+    found.prune_if_rejected();
     found
 }
 
@@ -187,9 +187,9 @@ fn validate_as_sent(
 fn check_metadata(part: Part<'_>) -> impl Iterator<Item = rules::Finding> {
     metadata::find_wrong_types(part).into_iter().map(move |mut finding| {
         finding.filter_quotes();
-        match placeholder::find(part.written(part.at_field(finding.written_field()).span)) {
+        match placeholder::find(part.written(part.at_field(finding.unfiltered_field()).span)) {
             Some(placeholder) => {
-                own::variable_at(finding.written_field(), own::not_replaced(placeholder))
+                own::variable_at(finding.unfiltered_field(), own::not_replaced(placeholder))
             }
             None => finding,
         }
@@ -214,12 +214,12 @@ fn advise_quotes(found: &mut Findings, part: Part<'_>, validate: impl Fn(Value) 
     for finding in
         found.all.iter_mut().filter(|finding| finding.needs_string && finding.is_violation())
     {
-        let written = part.written(part.at_field(finding.written_field()).span);
+        let written = part.written(part.at_field(finding.unfiltered_field()).span);
         // The fix will show `written`, so that must be a scalar in which the filter for credentials
         // has hidden nothing.
         let is_scalar = manifest_json
             .get_or_insert_with(|| part.value())
-            .pointer(part.pointer(finding.written_field()).as_str())
+            .pointer(part.pointer(finding.unfiltered_field()).as_str())
             .is_some_and(|value| !value.is_array() && !value.is_object());
         if is_scalar && !finding.hides_value && !written.contains(['"', '\'', '{', '[', '\n']) {
             unquoted.push((finding, written));
@@ -232,7 +232,7 @@ fn advise_quotes(found: &mut Findings, part: Part<'_>, validate: impl Fn(Value) 
     }
 
     for (finding, written) in &unquoted {
-        if let Some(value) = quoted.pointer_mut(part.pointer(finding.written_field()).as_str()) {
+        if let Some(value) = quoted.pointer_mut(part.pointer(finding.unfiltered_field()).as_str()) {
             *value = Value::from(*written);
         }
     }

@@ -17,7 +17,7 @@ use super::pod::ETCD;
 use super::run::pause;
 use super::world::{Shared, World};
 use crate::base::member::{Config, WaitReason};
-use crate::controller::change::takeover::may_concern;
+use crate::controller::change::takeover::needs_inventory;
 use crate::controller::decide::{Reconciled, decide};
 use crate::controller::observe::LiveObject;
 use crate::controller::observe::quota::{Trial, TrialError};
@@ -142,7 +142,7 @@ impl Controller {
             pods: own.read_pods(),
             claims: own.read_claims(),
             last_reports: own.last_reports.iter().map(|(pod, seen)| (pod.clone(), *seen)).collect(),
-            namespace_ends: own.namespace_ends,
+            is_namespace_terminating: own.is_namespace_terminating,
             related_etcds: self.related_etcds(world),
             source_sets: world.source_sets(&own.etcd),
             secrets: Some(own.secrets.to_vec()),
@@ -152,7 +152,7 @@ impl Controller {
                 .has(Obstacle::UpgradeQueue)
                 .then(|| "other Etcds come first".to_owned()),
             quotas: own.read_quotas(),
-            inventory: may_concern(&own.etcd).then(|| own.inventory()),
+            inventory: needs_inventory(&own.etcd).then(|| own.inventory()),
             now: world.time(),
             ..Inputs::default()
         };

@@ -138,7 +138,7 @@ impl Incident {
                 }
             }
             Self::DeleteNamespace => {
-                site.namespace_ends = true;
+                site.is_namespace_terminating = true;
                 world.delete(0);
             }
             Self::OtherCa => world.overwrite_cas(),

@@ -40,7 +40,7 @@ pub(super) struct Kubernetes {
     pub(super) is_gone: bool,
     /// Whether it is another tenant's, which never gets a member in the cluster.
     pub(super) is_stranger: bool,
-    pub(super) namespace_ends: bool,
+    pub(super) is_namespace_terminating: bool,
     /// Whether a deleted PVC is gone at once, although a pod uses it.
     pub(super) has_no_claim_finalizers: bool,
     /// Whether a mutating webhook lets the StatefulSet delete the PVCs of the pods that it drops.
@@ -267,7 +267,7 @@ impl Kubernetes {
         let missing = (0..replicas).find(|ordinal| !self.pods.contains_key(ordinal))?;
         let (revision, template) =
             (revision(set.json()), Arc::new(set.json()["spec"]["template"].clone()));
-        (self.can_create(&template) && !self.namespace_ends).then_some(())?;
+        (self.can_create(&template) && !self.is_namespace_terminating).then_some(())?;
         let size = storage(set.as_set()?)?;
         let class = set.json()["spec"]["volumeClaimTemplates"][0]["spec"]["storageClassName"]
             .as_str()
@@ -335,7 +335,7 @@ impl Kubernetes {
     /// Deletes a pod.
     pub(super) fn delete_pod(&mut self, ordinal: u32) {
         self.next();
-        let seen = self.pods.remove(&ordinal).and_then(|pod| pod.report?.1.seen());
+        let seen = self.pods.remove(&ordinal).and_then(|pod| pod.report?.1.seen_starts());
         self.last_reports.extend(seen.map(|seen| (self.pod(ordinal), seen)));
     }
 
@@ -394,7 +394,7 @@ impl Kubernetes {
             revision: pod.revision.clone(),
             claim: self.read_claim(&pod.claim),
             mounted_by: Some(pod.created),
-            outdated: (Some(pod.revision.as_str()) != present)
+            outdated_object: (Some(pod.revision.as_str()) != present)
                 .then(|| pod.whole(self.pod(*ordinal))),
             permit: pod.permit.clone().map(HeldPermit::Valid),
             removal_requested: pod.removal_request.as_ref().map(|leave| leave.member),

@@ -17,7 +17,7 @@ impl World {
         cluster: ClusterId,
         request: Option<&TaskRequest>,
     ) {
-        let comparison = request.filter(|request| request.task.is_comparison()).map(|request| {
+        let comparison = request.filter(|request| request.task.reports_in_stamp()).map(|request| {
             let last = self.sites[site]
                 .pods
                 .get(&ordinal)

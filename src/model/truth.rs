@@ -13,7 +13,7 @@ use super::obstacles::Obstacle;
 use super::pod::{ETCD, Pod, TYPO};
 use super::world::{SOURCE, World};
 use crate::base::member::quorum;
-use crate::base::member::stamp::VALID;
+use crate::base::member::stamp::REPORT_LIFETIME;
 use crate::controller::observe::write_backoff::PAUSE;
 use crate::controller::status::Phase;
 use crate::etcd::{BOOTSTRAPPED, SOURCES_LEFT};
@@ -45,7 +45,7 @@ impl World {
             // The last report counts until it is overdue.
             let is_mute = self.sites[at]
                 .mute_since
-                .is_some_and(|since| self.time().duration_since(since) <= VALID);
+                .is_some_and(|since| self.time().duration_since(since) <= REPORT_LIFETIME);
             if !self.choices.calm || self.sites[at].is_gone || is_mute {
                 continue;
             }

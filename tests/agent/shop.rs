@@ -296,7 +296,7 @@ impl Shop {
         let (pod, uid) =
             (self.config.pod(ordinal), format!("pod-{}", PODS.fetch_add(1, Ordering::Relaxed)));
         // A new pod has no report, but the controller has recorded what the last one reported.
-        if let Some(seen) = self.report(ordinal).and_then(|report| report.seen()) {
+        if let Some(seen) = self.report(ordinal).and_then(|report| report.seen_starts()) {
             self.starts.note(&pod, seen);
             self.render();
         }

@@ -157,7 +157,7 @@ pub fn objects(store: &Path) -> Vec<(PathBuf, Object)> {
 pub fn last_entry(store: &Path) -> u64 {
     let last = |(_, object)| match object {
         Object::Part(_, part) => part.last.0,
-        Object::Full(_, full) => full.at_least.0,
+        Object::Full(_, full) => full.min_index.0,
         Object::Note(..) => 0,
     };
     objects(store).into_iter().map(last).max().unwrap_or_default()

@@ -2,8 +2,8 @@
 
 use serde_json::Value;
 
+use super::request::{ImportRequest, names_in_spec};
 use super::survey::{SignOfLife, Silent, Survey};
-use super::wish::{Wish, names_in_spec};
 use crate::base::member::comparison::Verdict;
 use crate::base::text::size;
 use crate::etcd::raw::{at, items_of};
@@ -36,12 +36,12 @@ const NOTES: &[fn(&PlannedJoin<'_>) -> Option<String>] = &[
 struct PlannedJoin<'a> {
     survey: &'a Survey,
     /// What the user has asked for.
-    wish: &'a Wish,
+    request: &'a ImportRequest,
     manifest: &'a Value,
 }
 
-pub(super) fn notes(survey: &Survey, wish: &Wish, manifest: &Value) -> Vec<String> {
-    NOTES.iter().filter_map(|note| note(&PlannedJoin { survey, wish, manifest })).collect()
+pub(super) fn notes(survey: &Survey, request: &ImportRequest, manifest: &Value) -> Vec<String> {
+    NOTES.iter().filter_map(|note| note(&PlannedJoin { survey, request, manifest })).collect()
 }
 
 impl PlannedJoin<'_> {
@@ -54,8 +54,8 @@ impl PlannedJoin<'_> {
     fn service(&self, purpose: &str) -> String {
         format!(
             "{}-{purpose}.{}.svc",
-            self.wish.name,
-            self.wish.namespace.as_deref().unwrap_or("NAMESPACE")
+            self.request.name,
+            self.request.namespace.as_deref().unwrap_or("NAMESPACE")
         )
     }
 
@@ -204,7 +204,7 @@ fn old_image(join: &PlannedJoin<'_>) -> Option<String> {
 }
 
 fn aliases(join: &PlannedJoin<'_>) -> Option<String> {
-    let named = join.survey.members.iter().zip(names_in_spec(join.survey, join.wish));
+    let named = join.survey.members.iter().zip(names_in_spec(join.survey, join.request));
     let renamed = named.filter(|(member, name)| member.name != *name);
     let pairs =
         comma_separated(renamed.map(|(member, name)| format!("{} as {name}", member.name)))?;
@@ -215,9 +215,9 @@ fn peer_secret(join: &PlannedJoin<'_>) -> Option<String> {
     let secret = join.secret("peerUrlTls.serverTLSSecretRef")?;
     let replicas = at(join.manifest, "spec.replicas").as_u64()?.clamp(1, 99);
     let pods = (0..replicas)
-        .map(|ordinal| format!("{}-{ordinal}.{}", join.wish.name, join.service("peer")));
+        .map(|ordinal| format!("{}-{ordinal}.{}", join.request.name, join.service("peer")));
     let hosts = comma_separated(pods.chain(join.additional_hosts()))?;
-    let auto_tls_hint = match join.wish.peer_auto_tls {
+    let auto_tls_hint = match join.request.peer_auto_tls {
         // No peer could be reached, so its kind of certificate is unknown.
         None => ". If the source has --peer-auto-tls, give that flag instead",
         Some(_) => "",
@@ -246,7 +246,7 @@ fn client_secrets(join: &PlannedJoin<'_>) -> Option<String> {
          a client's tls.crt and tls.key. The new members demand a certificate of each \
          client{json_clients}",
         join.service("peer"),
-        join.wish.name,
+        join.request.name,
         join.service("client")
     ))
 }
@@ -320,7 +320,7 @@ fn request_limit(join: &PlannedJoin<'_>) -> Option<String> {
 
 fn guessed_quota(join: &PlannedJoin<'_>) -> Option<String> {
     let is_in_patch =
-        join.wish.patch.as_ref().is_some_and(|patch| !at(patch, "spec.etcd.quota").is_null());
+        join.request.patch.as_ref().is_some_and(|patch| !at(patch, "spec.etcd.quota").is_null());
     let is_source_quota_known =
         join.survey.statuses.values().any(|status| status.db_size_quota > 0);
     (!is_in_patch && !is_source_quota_known).then(|| {

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 
 use super::Survey;
 use super::notes::notes;
-use super::wish::{Wish, names_in_spec};
+use super::request::{ImportRequest, names_in_spec};
 use crate::agent::decide::facts;
 use crate::agent::membership::preflight::{self, Joiner, Room};
 use crate::base::member::comparison::{SEE_PAGE, Verdict};
@@ -120,20 +120,20 @@ fn missing_login(survey: &Survey, manifest: &Value) -> Option<String> {
 }
 
 /// Blocks the join if a pod of the source has a name that the Etcd needs for its own pods.
-fn taken_pod_name(survey: &Survey, wish: &Wish) -> Option<String> {
+fn taken_pod_name(survey: &Survey, request: &ImportRequest) -> Option<String> {
     let mut urls = survey.members.iter().flat_map(|member| &member.peer_urls);
-    let url = urls.find(|url| takes_pod_name(url, &wish.name, wish.namespace.as_deref()))?;
+    let url = urls.find(|url| takes_pod_name(url, &request.name, request.namespace.as_deref()))?;
     Some(format!(
         "the source's pod at {url} has a name that the Etcd {} needs for its own pods: give \
          another name, or another --namespace",
-        wish.name
+        request.name
     ))
 }
 
 /// Derives the manifest, with the blockers that would stop the join, and the notes.
-pub(crate) fn plan(survey: &Survey, wish: &Wish) -> Import {
-    let mut manifest = manifest(survey, wish);
-    if let Some(patch) = &wish.patch {
+pub(crate) fn plan(survey: &Survey, request: &ImportRequest) -> Import {
+    let mut manifest = manifest(survey, request);
+    if let Some(patch) = &request.patch {
         // A retention means something else in each mode, so drop both before the patch sets one.
         if !at(patch, "spec.sharedConfig").is_null() {
             json_patch::merge(&mut manifest, &json!({"spec": {"sharedConfig": null}}));
@@ -147,22 +147,22 @@ pub(crate) fn plan(survey: &Survey, wish: &Wish) -> Import {
     }
 
     let blockers = obstacles(survey, &manifest).collect();
-    let mut import = Import { blockers, notes: notes(survey, wish, &manifest), manifest };
+    let mut import = Import { blockers, notes: notes(survey, request, &manifest), manifest };
     import.blockers.extend(disagreement(survey));
     import.blockers.extend(enabled_downgrade(survey));
-    import.blockers.extend(other_scheme(survey, wish));
+    import.blockers.extend(other_scheme(survey, request));
     import.blockers.extend(missing_login(survey, &import.manifest));
-    import.blockers.extend(taken_pod_name(survey, wish));
+    import.blockers.extend(taken_pod_name(survey, request));
 
-    let namespace = wish.namespace.as_deref().unwrap_or("default");
+    let namespace = request.namespace.as_deref().unwrap_or("default");
     // If this Etcd has joined already, that is the only blocker worth showing.
-    let first_member_url = format!("://{0}-0.{0}-peer.{namespace}.svc", wish.name);
+    let first_member_url = format!("://{0}-0.{0}-peer.{namespace}.svc", request.name);
     let mut listed_urls = survey.members.iter().flat_map(|member| &member.peer_urls);
     if listed_urls.any(|url| url.contains(&first_member_url)) {
         import.blockers = vec![format!(
             "{0} is in this cluster already: see etcd-warden status {0} -n {namespace}, or give \
              another name to add a second Etcd",
-            wish.name
+            request.name
         )];
     }
 
@@ -221,18 +221,18 @@ fn advertised_urls(survey: &Survey) -> impl Iterator<Item = &String> {
 /// Returns the endpoints for the new pods: the given ones, or the members' advertised URLs if the
 /// given ones work only on this machine, as those of a tunnel do. Keeps only URLs with the scheme
 /// that the user has given.
-fn client_endpoints(survey: &Survey, wish: &Wish) -> Vec<String> {
+fn client_endpoints(survey: &Survey, request: &ImportRequest) -> Vec<String> {
     const ENDPOINTS_MAX: usize = 10;
 
-    let has_tls = wish.endpoints.iter().any(|url| is_https(url));
-    let given: Vec<&String> = wish.endpoints.iter().filter(|url| is_reachable(url)).collect();
+    let has_tls = request.endpoints.iter().any(|url| is_https(url));
+    let given: Vec<&String> = request.endpoints.iter().filter(|url| is_reachable(url)).collect();
     let advertised: Vec<&String> = advertised_urls(survey).collect();
     let candidates = if !given.is_empty() {
         given
     } else if !advertised.is_empty() {
         advertised
     } else {
-        wish.endpoints.iter().collect()
+        request.endpoints.iter().collect()
     };
 
     let mut urls: Vec<String> = Vec::new();
@@ -247,9 +247,9 @@ fn client_endpoints(survey: &Survey, wish: &Wish) -> Vec<String> {
 
 /// Names the scheme that the new pods need, if the cluster was reached through a local port with
 /// the other scheme.
-fn other_scheme(survey: &Survey, wish: &Wish) -> Option<String> {
+fn other_scheme(survey: &Survey, request: &ImportRequest) -> Option<String> {
     let url = advertised_urls(survey).next()?;
-    if !client_endpoints(survey, wish).is_empty() {
+    if !client_endpoints(survey, request).is_empty() {
         return None;
     }
 
@@ -265,7 +265,7 @@ fn other_scheme(survey: &Survey, wish: &Wish) -> Option<String> {
     })
 }
 
-fn manifest(survey: &Survey, wish: &Wish) -> Value {
+fn manifest(survey: &Survey, request: &ImportRequest) -> Value {
     let source_quota = survey
         .statuses
         .values()
@@ -278,14 +278,15 @@ fn manifest(survey: &Survey, wish: &Wish) -> Value {
         .div_ceil(GIBIBYTE);
     let capacity = capacity_for(quota_gib.saturating_mul(GIBIBYTE), wal_bytes(None));
 
-    let members = survey.members.iter().zip(names_in_spec(survey, wish));
+    let members = survey.members.iter().zip(names_in_spec(survey, request));
     let members = members.map(
         |(member, name)| json!({"name": name, "peerUrls": peer_urls(member, has_peer_tls(survey))}),
     );
     let mut manifest = json!({
-        "apiVersion": format!("{GROUP}/{VERSION}"), "kind": KIND, "metadata": {"name": wish.name},
+        "apiVersion": format!("{GROUP}/{VERSION}"), "kind": KIND,
+        "metadata": {"name": request.name},
         "spec": {
-            "replicas": wish.replicas, "labels": {}, "backup": {},
+            "replicas": request.replicas, "labels": {}, "backup": {},
             "storageCapacity": quantity(capacity),
             "etcd": {
                 "quota": format!("{quota_gib}Gi"),
@@ -293,14 +294,14 @@ fn manifest(survey: &Survey, wish: &Wish) -> Value {
                 "enableGRPCGateway": true,
                 "bootstrapWithExistingCluster": {
                     "members": members.collect::<Vec<_>>(),
-                    "clientEndpoints": client_endpoints(survey, wish)
+                    "clientEndpoints": client_endpoints(survey, request)
                 },
             },
         },
     });
 
-    let secret = |purpose: &str| json!({"name": format!("{}-{purpose}", wish.name)});
-    let peer_tls = match wish.peer_auto_tls {
+    let secret = |purpose: &str| json!({"name": format!("{}-{purpose}", request.name)});
+    let peer_tls = match request.peer_auto_tls {
         _ if !has_peer_tls(survey) => json!({}),
         Some(true) => json!({"security": {"peerAutoTLS": true}}),
         _ => {
@@ -315,8 +316,8 @@ fn manifest(survey: &Survey, wish: &Wish) -> Value {
         }
     };
 
-    let client_tls = match wish.client_auto_tls {
-        _ if !wish.endpoints.iter().any(|url| is_https(url)) => json!({}),
+    let client_tls = match request.client_auto_tls {
+        _ if !request.endpoints.iter().any(|url| is_https(url)) => json!({}),
         true => json!({"security": {"clientAutoTLS": true}}),
         false => json!({"etcd": {"clientUrlTls": {
             "tlsCASecretRef": secret("server"),
@@ -325,7 +326,7 @@ fn manifest(survey: &Survey, wish: &Wish) -> Value {
         }}}),
     };
 
-    let image = wish.image.clone().or_else(|| survey.release().map(image_for));
+    let image = request.image.clone().or_else(|| survey.release().map(image_for));
     let has_password = survey.has_authentication && !survey.settings.is_root_passwordless;
     let image_and_login = json!({
         "etcd": {
@@ -337,7 +338,7 @@ fn manifest(survey: &Survey, wish: &Wish) -> Value {
     for spec in [peer_tls, client_tls, image_and_login].into_iter().chain(kept_settings(survey)) {
         json_patch::merge(
             &mut manifest,
-            &json!({"metadata": {"namespace": wish.namespace}, "spec": spec}),
+            &json!({"metadata": {"namespace": request.namespace}, "spec": spec}),
         );
     }
     manifest
@@ -404,18 +405,18 @@ mod tests {
         }
     }
 
-    fn wish() -> Wish {
-        Wish {
+    fn request() -> ImportRequest {
+        ImportRequest {
             name: "main".to_owned(),
             replicas: 3,
             endpoints: vec!["http://127.0.0.1:2379".to_owned()],
-            ..Wish::default()
+            ..ImportRequest::default()
         }
     }
 
     #[test]
     fn tunnel_is_replaced_by_the_advertised_urls() {
-        let Import { manifest, blockers, .. } = plan(&survey(), &wish());
+        let Import { manifest, blockers, .. } = plan(&survey(), &request());
         let etcd = &manifest["spec"]["etcd"];
         assert_eq!(blockers, [""; 0]);
         assert_eq!(
@@ -441,7 +442,7 @@ mod tests {
         for evidence in [SignOfLife::Unknown, SignOfLife::Runs(None)] {
             let mut survey = survey();
             silence(&mut survey, evidence);
-            let Import { blockers, notes, .. } = plan(&survey, &wish());
+            let Import { blockers, notes, .. } = plan(&survey, &request());
             assert_eq!(blockers, [""; 0]);
             assert!(
                 notes
@@ -461,7 +462,7 @@ mod tests {
                     (1..=6).map(|port| format!("http://shop_etcd_{}:{port}", member.id)).collect();
                 member.peer_urls.insert(0, format!("http://localhost:{}", member.id));
             }
-            assert_eq!(plan(&survey, &wish()).blockers, [""; 0], "{names:?}");
+            assert_eq!(plan(&survey, &request()).blockers, [""; 0], "{names:?}");
         }
     }
 
@@ -479,16 +480,16 @@ mod tests {
                 member.name = format!("main-{}", member.id);
                 member.peer_urls = vec![format!("http://{}.{domain}:2380", member.name)];
             }
-            let wish = Wish { namespace: Some("shop".to_owned()), ..wish() };
+            let request = ImportRequest { namespace: Some("shop".to_owned()), ..request() };
             let patch = Some(json!({"spec": {"memberNamePrefix": "new"}}));
 
-            let Import { manifest, blockers, .. } = plan(&survey, &wish);
+            let Import { manifest, blockers, .. } = plan(&survey, &request);
             for blockers in [blockers, rule_violations(&manifest, "shop")].map(|all| all.join("\n"))
             {
                 assert!(blockers.contains("another name"), "{domain}: {blockers}");
                 assert_eq!(blockers.contains("memberNamePrefix"), can_work, "{domain}: {blockers}");
             }
-            let blockers = plan(&survey, &Wish { patch, ..wish }).blockers;
+            let blockers = plan(&survey, &ImportRequest { patch, ..request }).blockers;
             assert_eq!(blockers.is_empty(), can_work, "{domain}: {blockers:?}");
         }
     }
@@ -505,7 +506,7 @@ mod tests {
             let status = survey.statuses.get_mut(&2).unwrap();
             (status.db_size, status.db_size_in_use, status.db_size_quota) = (file, in_use, 100);
 
-            let notes = plan(&survey, &wish()).notes.join("\n");
+            let notes = plan(&survey, &request()).notes.join("\n");
             let advised = ["etcdctl defrag", "raise --quota"].map(|words| notes.contains(words));
             assert_eq!(advised, [defragment, raise], "{notes}");
         }
@@ -523,7 +524,7 @@ mod tests {
         let patch = Some(json!({"spec": {"security": {"tls": {"caSecretName": "old-ca"}}}}));
 
         let Import { manifest, notes, blockers } =
-            plan(&survey, &Wish { patch, endpoints, ..wish() });
+            plan(&survey, &ImportRequest { patch, endpoints, ..request() });
 
         assert_eq!(blockers, [""; 0]);
         assert!(!manifest.to_string().contains("UrlTls"), "{manifest}");
@@ -537,7 +538,7 @@ mod tests {
         let compaction = json!({"autoCompactionRetention": "2"});
         let patch = Some(json!({"spec": {"sharedConfig": compaction}}));
 
-        let Import { manifest, notes, .. } = plan(&survey, &Wish { patch, ..wish() });
+        let Import { manifest, notes, .. } = plan(&survey, &ImportRequest { patch, ..request() });
 
         assert_eq!(manifest["spec"]["sharedConfig"], compaction);
         assert!(!notes.join("\n").contains("revisions"), "{notes:?}");
@@ -546,7 +547,8 @@ mod tests {
     #[test]
     fn password_is_asked_for_only_if_root_has_one() {
         let mut survey = Survey { has_authentication: true, ..survey() };
-        let with_tls = Wish { endpoints: vec!["https://10.0.0.1:2379".to_owned()], ..wish() };
+        let with_tls =
+            ImportRequest { endpoints: vec!["https://10.0.0.1:2379".to_owned()], ..request() };
         for has_password in [true, false] {
             survey.settings.is_root_passwordless = !has_password;
 
@@ -556,14 +558,14 @@ mod tests {
             assert_eq!(manifest["spec"]["etcd"]["authSecretRef"].is_object(), has_password);
             assert_eq!(notes.contains("with the password of root"), has_password, "{notes}");
             assert_eq!(notes.contains("root has no password"), !has_password, "{notes}");
-            assert_eq!(plan(&survey, &wish()).blockers.is_empty(), has_password);
+            assert_eq!(plan(&survey, &request()).blockers.is_empty(), has_password);
         }
     }
 
     #[test]
     fn unknown_quota_is_called_a_guess() {
         assert!(
-            plan(&survey(), &wish()).notes.iter().any(|note| note.contains("quota is a guess"))
+            plan(&survey(), &request()).notes.iter().any(|note| note.contains("quota is a guess"))
         );
     }
 
@@ -577,7 +579,7 @@ mod tests {
         let block =
             json!({"bootstrapWithExistingCluster": {"clientEndpoints": ["http://10.0.0.1:2379"]}});
         for patch in [None, Some(json!({"spec": {"etcd": block}}))] {
-            let blockers = plan(&survey, &Wish { patch, ..wish() }).blockers;
+            let blockers = plan(&survey, &ImportRequest { patch, ..request() }).blockers;
             let expected = "https://10.0.0.1:2379 with --cacert";
             assert!(matches!(&blockers[..], [only] if only.contains(expected)), "{blockers:?}");
         }
@@ -585,7 +587,7 @@ mod tests {
 
     #[test]
     fn each_obstacle_is_named_with_its_fix() {
-        type Change = fn(&mut Survey, &mut Wish);
+        type Change = fn(&mut Survey, &mut ImportRequest);
         let cases: [(Change, &str); 9] = [
             (|survey, _| survey.members[1].name.clear(), "etcdctl member remove 2"),
             (|survey, _| survey.members[1].is_learner = true, "is a learner"),
@@ -604,18 +606,21 @@ mod tests {
                 |survey, _| survey.members[0].peer_urls[0] = "http://localhost:2380".to_owned(),
                 "etcdctl member update",
             ),
-            (|_, wish| wish.image = Some("etcd:v3.7.0".to_owned()), "use an image of 3.5 or 3.6"),
             (
-                |_, wish| wish.patch = Some(json!({"spec": {"etcd": {"quota": "1Gi"}}})),
+                |_, request| request.image = Some("etcd:v3.7.0".to_owned()),
+                "use an image of 3.5 or 3.6",
+            ),
+            (
+                |_, request| request.patch = Some(json!({"spec": {"etcd": {"quota": "1Gi"}}})),
                 "raise it in spec.etcd.quota",
             ),
-            (|_, wish| wish.name = "Main".to_owned(), "[name]"),
+            (|_, request| request.name = "Main".to_owned(), "[name]"),
         ];
 
         for (change, expected) in cases {
-            let (mut survey, mut wish) = (survey(), wish());
-            change(&mut survey, &mut wish);
-            let blockers = plan(&survey, &wish).blockers;
+            let (mut survey, mut request) = (survey(), request());
+            change(&mut survey, &mut request);
+            let blockers = plan(&survey, &request).blockers;
             assert_eq!(blockers.len(), 1, "{expected}: {blockers:?}");
             assert!(blockers[0].contains(expected), "{expected}: {blockers:?}");
         }

@@ -208,7 +208,7 @@ impl Survey {
                 Err(_) if is_disconnected(MemberId(id), contacts).await => SignOfLife::Down,
                 Err(_) => SignOfLife::Unknown,
             };
-            self.silent.insert(id, Silent { why: error.without_advice(), evidence });
+            self.silent.insert(id, Silent { why: error.without_user_advice(), evidence });
         }
     }
 
@@ -341,7 +341,7 @@ fn explain_errors(errors: &[EtcdError]) -> String {
     };
     format!(
         "{}: {remedy}",
-        errors.iter().map(EtcdError::without_advice).collect::<Vec<_>>().join("; ")
+        errors.iter().map(EtcdError::without_user_advice).collect::<Vec<_>>().join("; ")
     )
 }
 

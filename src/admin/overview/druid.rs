@@ -1,7 +1,7 @@
 //! Shows an Etcd that etcd-druid runs. Its pods have no agents, so only its status tells about the
 //! members.
 
-use super::members::{Member, Of};
+use super::members::{Affiliation, Member};
 use crate::base::member::Role;
 use crate::controller::Etcd;
 use crate::controller::observe::Pod;
@@ -31,7 +31,7 @@ fn member(listed: &OwnedMemberStatus) -> Member {
 
     Member {
         name: listed.name.clone(),
-        of: Of::Own,
+        of: Affiliation::Own,
         id: listed.id.clone(),
         role,
         ready: is_known.then(|| listed.status == MemberReadiness::Ready),

@@ -20,7 +20,7 @@ pub(crate) struct Member {
     /// The member's name. Empty if the member is in the member list, but has never started.
     pub name: String,
     /// Whom the member belongs to.
-    pub of: Of,
+    pub of: Affiliation,
     /// The member id in hexadecimal, once the member has an id.
     pub id: Option<String>,
     /// The member's role in the cluster, if known.
@@ -43,7 +43,7 @@ pub(crate) struct Member {
 
 /// Where a member belongs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-pub(crate) enum Of {
+pub(crate) enum Affiliation {
     /// A member of this Etcd.
     #[serde(rename = "own")]
     Own,
@@ -120,8 +120,8 @@ pub(super) fn votes(pods: &[Pod], members: &[Member]) -> Option<Votes> {
         return None;
     }
 
-    let own = || voters.iter().filter(|voter| voter.of == Of::Own);
-    let others = || voters.iter().filter(|voter| voter.of != Of::Own);
+    let own = || voters.iter().filter(|voter| voter.of == Affiliation::Own);
+    let others = || voters.iter().filter(|voter| voter.of != Affiliation::Own);
     Some(Votes {
         voters: voters.len(),
         needed: quorum(voters.len()),
@@ -183,7 +183,7 @@ fn own_member(etcd: &Etcd, pods: &[Pod], ordinal: u32) -> Member {
     let suspected_down = pod.and_then(|pod| explain_suspected_down(pod, pods));
 
     Member {
-        of: Of::Own,
+        of: Affiliation::Own,
         id: id.or_else(|| recorded.and_then(|recorded| recorded.id.clone())),
         role: pod.and_then(|pod| pod.role_among(pods)),
         ready: suspected_down.is_none().then(|| pod.is_some_and(Pod::proves_quorum)),
@@ -244,7 +244,7 @@ fn listed_member(etcd: &Etcd, listed: &Listed, observed: Option<&OtherMember>) -
     let is_readiness_known = listed.unhealthy || (observed.is_some() && !listed.learner);
 
     Member {
-        of: if is_source { Of::Source } else { Of::Other },
+        of: if is_source { Affiliation::Source } else { Affiliation::Other },
         id: Some(listed.id.to_string()),
         role: Some(role),
         ready: is_readiness_known.then_some(!listed.unhealthy),
@@ -258,7 +258,7 @@ fn listed_member(etcd: &Etcd, listed: &Listed, observed: Option<&OtherMember>) -
 fn source_member_by_name(source: &str) -> Member {
     Member {
         name: source.to_owned(),
-        of: Of::Source,
+        of: Affiliation::Source,
         id: None,
         role: None,
         ready: None,

@@ -4,7 +4,7 @@
 use jiff::{SignedDuration, Timestamp};
 
 use super::line::{Line, Mark, clean, line};
-use super::members::{Member, Of};
+use super::members::{Affiliation, Member};
 use crate::base::text::escaped;
 use crate::controller::Etcd;
 use crate::controller::status::unnamed::UNNAMED_VOTER;
@@ -51,7 +51,8 @@ enum Step {
 
 impl Migration {
     pub(super) fn find(etcd: &Etcd, members: &[Member]) -> Option<Self> {
-        let sources: Vec<&Member> = members.iter().filter(|it| it.of == Of::Source).collect();
+        let sources: Vec<&Member> =
+            members.iter().filter(|it| it.of == Affiliation::Source).collect();
         let is_joined = etcd.status.bootstrap_with_existing_cluster.is_some();
         let has_source_in_spec = etcd.spec.source().is_some();
         let unnamed_voter = etcd.status.recommendations.iter().find(|it| it.kind == UNNAMED_VOTER);

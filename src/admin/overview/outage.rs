@@ -7,7 +7,7 @@
 use textwrap::{Options, WordSeparator, WordSplitter};
 
 use super::line::{Line, Mark, clean, line};
-use super::members::{Member, Of};
+use super::members::{Affiliation, Member};
 use super::row::abridge;
 use super::stored_messages::{Message, NextStep, quotes_member, without_hint, without_pod_name};
 use super::summary::{Event, Summary};
@@ -156,7 +156,7 @@ impl Summary {
                 )
             }
             (None, None) if member.ready == Some(false) => "doesn't answer".to_owned(),
-            (None, None) if member.of != Of::Own && !has_quorum => {
+            (None, None) if member.of != Affiliation::Own && !has_quorum => {
                 "votes, and isn't seen from here".to_owned()
             }
             (None, None) => return None,

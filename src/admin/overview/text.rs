@@ -3,7 +3,7 @@
 use jiff::Timestamp;
 
 use super::line::{Line, Mark, clean, line};
-use super::members::{Member, Of, Votes};
+use super::members::{Affiliation, Member, Votes};
 use super::summary::{Event, Summary, is_way_out, problems};
 use crate::base::member::{Progress, Role, WaitReason};
 use crate::base::text::{counted, escaped, size};
@@ -225,9 +225,9 @@ fn members(summary: &Summary, ages: Ages) -> Vec<Line> {
 fn row(member: &Member) -> [String; 6] {
     let dash = || "-".to_owned();
     let owner = match member.of {
-        Of::Own => "this Etcd",
-        Of::Source => "the source",
-        Of::Other => "another",
+        Affiliation::Own => "this Etcd",
+        Affiliation::Source => "the source",
+        Affiliation::Other => "another",
     };
 
     let role = member.role.map(|role| match role {

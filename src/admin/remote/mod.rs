@@ -49,13 +49,13 @@ pub(crate) enum RemoteError {
 }
 
 /// An Etcd in a cluster.
-pub(crate) struct Named {
+pub(crate) struct RemoteEtcd {
     pub(crate) cluster: Cluster,
     pub(crate) namespace: String,
     pub(crate) name: String,
 }
 
-impl Named {
+impl RemoteEtcd {
     /// Returns the client for Etcds in the Etcd's namespace.
     pub(crate) fn api(&self) -> Api<DynamicObject> {
         Api::namespaced_with(self.cluster.client.clone(), &self.namespace, &etcds())

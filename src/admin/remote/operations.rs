@@ -10,7 +10,7 @@ use kube::core::DynamicObject;
 use serde_json::{Value, json};
 use tokio::time::sleep;
 
-use super::{Named, RemoteError};
+use super::{RemoteError, RemoteEtcd};
 use crate::base::kubernetes::{CallError, Target};
 use crate::base::text::escaped;
 use crate::controller::operation::{OpRequest, annotation_of, check_rivals_in_status};
@@ -64,24 +64,24 @@ impl fmt::Display for Submitted {
 
 /// Requests an operation by an `EtcdOpsTask`.
 pub(crate) async fn create_task(
-    named: &Named,
+    remote: &RemoteEtcd,
     request: &OpRequest,
     mode: WriteMode,
 ) -> Result<OpsTask, CallError> {
-    let spec = json!({"etcdName": named.name, "config": {&request.kind: request.parameters}});
+    let spec = json!({"etcdName": remote.name, "config": {&request.kind: request.parameters}});
     let mut task = DynamicObject::new("", &ops_tasks()).data(json!({"spec": spec}));
     task.metadata.name = None;
-    task.metadata.generate_name = Some(format!("{}-{}-", named.name, request.kind.to_lowercase()));
+    task.metadata.generate_name = Some(format!("{}-{}-", remote.name, request.kind.to_lowercase()));
 
     let target =
-        Target { namespace: Some(named.namespace.clone()), ..Target::all("create", TASKS) };
+        Target { namespace: Some(remote.namespace.clone()), ..Target::all("create", TASKS) };
     let params = PostParams { dry_run: mode == WriteMode::DryRun, ..PostParams::default() };
-    Ok(OpsTask::read(&target.call(named.tasks().create(&params, &task)).await?))
+    Ok(OpsTask::read(&target.call(remote.tasks().create(&params, &task)).await?))
 }
 
 /// Requests an operation by an annotation of the Etcd.
 pub(crate) async fn annotate(
-    named: &Named,
+    remote: &RemoteEtcd,
     request: &OpRequest,
     annotation: &'static str,
     mode: WriteMode,
@@ -91,20 +91,20 @@ pub(crate) async fn annotate(
     // The value is `TIME`, or `MEMBER TIME` for an operation on one member.
     let member = request.parameters.get("member").and_then(|member| member.as_str());
     let value = member.map_or_else(|| time.clone(), |member| format!("{member} {time}"));
-    patch(named, &json!({"metadata": {"annotations": {annotation: value}}}), mode).await?;
+    patch(remote, &json!({"metadata": {"annotations": {annotation: value}}}), mode).await?;
     Ok(Submitted::Annotation { name: annotation, time })
 }
 
 /// Sends a merge patch for the Etcd.
 pub(crate) async fn patch(
-    named: &Named,
+    remote: &RemoteEtcd,
     change: &Value,
     mode: WriteMode,
 ) -> Result<(), RemoteError> {
     let params = PatchParams { dry_run: mode == WriteMode::DryRun, ..PatchParams::default() };
-    named
+    remote
         .request("patch")
-        .call(named.api().patch(&named.name, &params, &Patch::Merge(change)))
+        .call(remote.api().patch(&remote.name, &params, &Patch::Merge(change)))
         .await?;
     Ok(())
 }
@@ -122,14 +122,14 @@ pub(crate) enum Earlier {
 /// command or another person. Checks only the kinds of operation that discard data, and so must not
 /// run twice.
 pub(crate) async fn earlier_request(
-    named: &Named,
+    remote: &RemoteEtcd,
     request: &OpRequest,
 ) -> Result<Option<Earlier>, RemoteError> {
     if !["recover", "replaceMember", "restore", "revert"].contains(&request.kind.as_str()) {
         return Ok(None);
     }
 
-    let (etcd, new_tasks) = with_all_operations(named).await?;
+    let (etcd, new_tasks) = with_all_operations(remote).await?;
     let mut active = etcd.status.operations.iter().filter(|operation| operation.is_active());
     if let Some(operation) = active
         .find(|operation| !has_lost_quorum(&etcd, operation) && is_for_request(operation, request))
@@ -152,7 +152,7 @@ pub(crate) async fn earlier_request(
         Earlier::Rival(format!(
             "EtcdOpsTask {name} replaces the cluster once a controller takes it: wait until it \
              ends, or take it back: kubectl delete etcdopstasks {name} -n {}",
-            named.namespace
+            remote.namespace
         ))
     }))
 }
@@ -174,17 +174,17 @@ fn is_for_request(operation: &Operation, request: &OpRequest) -> bool {
 /// Reads the Etcd once the status has all requested operations, or after a few seconds. Also
 /// returns the tasks that the status still lacks.
 pub(crate) async fn with_all_operations(
-    named: &Named,
+    remote: &RemoteEtcd,
 ) -> Result<(Etcd, Vec<OpsTask>), RemoteError> {
     const POLL_INTERVAL: Duration = Duration::from_millis(500);
     const STATUS_TIMEOUT: Duration = Duration::from_secs(10);
 
     let began = Instant::now();
     loop {
-        let etcd = named.etcd().await?;
+        let etcd = remote.etcd().await?;
         // An error counts as no tasks, since a user may have no permission to list them.
         let tasks =
-            Target::all("list", TASKS).call(named.tasks().list(&ListParams::default())).await;
+            Target::all("list", TASKS).call(remote.tasks().list(&ListParams::default())).await;
         let tasks = tasks.into_iter().flatten().map(|task| OpsTask::read(&task));
 
         let new: Vec<OpsTask> = tasks.filter(|task| task.is_new_to(&etcd)).collect();
@@ -198,12 +198,12 @@ pub(crate) async fn with_all_operations(
 /// Returns the final state and the message of a request's task, for an operation that the Etcd's
 /// status doesn't list. `None` if there is no task to read, or if it is still active.
 pub(crate) async fn end_of_task(
-    named: &Named,
+    remote: &RemoteEtcd,
     submitted: Option<&Submitted>,
 ) -> Option<(OpState, String)> {
     let Submitted::Task(task) = submitted? else { return None };
-    let target = Target::in_namespace("get", TASKS, &named.namespace, &task.name);
-    let task = OpsTask::read(&target.call(named.tasks().get(&task.name)).await.ok()?);
+    let target = Target::in_namespace("get", TASKS, &remote.namespace, &task.name);
+    let task = OpsTask::read(&target.call(remote.tasks().get(&task.name)).await.ok()?);
     task.state().filter(|state| !state.is_active()).map(|state| (state, escaped(task.message())))
 }
 
@@ -220,15 +220,15 @@ pub(crate) enum WithdrawalBlocker {
 
 /// Removes the request for an operation.
 pub(crate) async fn withdraw_request(
-    named: &Named,
+    remote: &RemoteEtcd,
     operation: &Operation,
 ) -> Result<Result<(), WithdrawalBlocker>, RemoteError> {
     if let Some(task) = &operation.task {
         let preconditions =
             Some(Preconditions { uid: Some(operation.id.clone()), resource_version: None });
         let params = DeleteParams { preconditions, ..DeleteParams::default() };
-        let target = Target::in_namespace("delete", TASKS, &named.namespace, task);
-        match target.call(named.tasks().delete(task, &params)).await {
+        let target = Target::in_namespace("delete", TASKS, &remote.namespace, task);
+        match target.call(remote.tasks().delete(task, &params)).await {
             Err(error) if !error.is_not_found() => return Err(error.into()),
             Ok(_) | Err(_) => {}
         }
@@ -236,7 +236,7 @@ pub(crate) async fn withdraw_request(
         && let Some(annotation) = annotation_of(&operation.kind)
     {
         let change = json!({"metadata": {"annotations": {annotation: null}}});
-        patch(named, &change, WriteMode::Store).await?;
+        patch(remote, &change, WriteMode::Store).await?;
     } else if operation.is_from(OpSource::Schedule) {
         return Ok(Err(WithdrawalBlocker::Scheduled));
     } else if operation.is_from(OpSource::Spec) {

@@ -23,7 +23,7 @@ use zip::write::SimpleFileOptions;
 
 use super::redact::{self, ETCD_CONTAINERS, INSTALLATION_CONTAINERS};
 use super::withheld::Withheld;
-use super::{Named, RemoteError};
+use super::{RemoteError, RemoteEtcd};
 use crate::admin::overview::Ages;
 use crate::base::kubernetes::Target;
 use crate::base::util::credentials::without_credentials;
@@ -35,7 +35,7 @@ const LOG_LINES: i64 = 10_000;
 
 pub(crate) struct Report<'a> {
     /// The Etcd that the report is about.
-    named: &'a Named,
+    remote: &'a RemoteEtcd,
     /// The values that were redacted in the Etcd, and are removed from every file too.
     withheld: Withheld,
     /// The text of each file, by its path in the archive.
@@ -50,16 +50,16 @@ impl<'a> Report<'a> {
     /// Collects all files. Fails only if the Etcd itself can't be read. `home_namespace` is where
     /// the controller runs.
     pub(crate) async fn collect(
-        named: &'a Named,
+        remote: &'a RemoteEtcd,
         home_namespace: &str,
         version: &str,
     ) -> Result<Self, RemoteError> {
-        let mut etcd = json!(named.read().await?);
+        let mut etcd = json!(remote.read().await?);
         let mut report = Self {
-            named,
+            remote,
             withheld: Withheld::from_etcd(&mut etcd),
             files: BTreeMap::new(),
-            names: BTreeSet::from([named.name.clone()]),
+            names: BTreeSet::from([remote.name.clone()]),
             missing: BTreeSet::new(),
         };
         if let Some(status) = etcd.get_mut("status") {
@@ -67,7 +67,7 @@ impl<'a> Report<'a> {
         }
         report.add_text("objects/etcd.json".to_owned(), &format!("{:#}\n", json!([etcd])));
 
-        let summary = report.ok_or_note_missing(named.summary().await);
+        let summary = report.ok_or_note_missing(remote.summary().await);
         let lines =
             summary.iter().flat_map(|summary| summary.all_lines(Ages::At(Timestamp::now())));
         report.add_text(
@@ -81,12 +81,12 @@ impl<'a> Report<'a> {
         let installation_pods = report.collect_installation(home_namespace).await;
         report
             .collect_logs(&installation_pods, INSTALLATION_CONTAINERS, |log| {
-                redact::clean_shared_log(log, &named.namespace, &named.name)
+                redact::clean_shared_log(log, &remote.namespace, &remote.name)
             })
             .await;
 
         let server =
-            Target::all("get", "version").call(named.cluster.client.apiserver_version()).await;
+            Target::all("get", "version").call(remote.cluster.client.apiserver_version()).await;
         let members = summary.iter().flat_map(|summary| &summary.members);
         let images = pods
             .iter()
@@ -119,7 +119,7 @@ impl<'a> Report<'a> {
 
     /// Adds the objects in the Etcd's namespace, and their events. Returns the pods.
     async fn collect_objects(&mut self) -> Vec<DynamicObject> {
-        let Named { namespace, name, .. } = self.named;
+        let RemoteEtcd { namespace, name, .. } = self.remote;
         let own_labels = selector(name);
         let verification = format!("app.kubernetes.io/name={}", verification_name(name));
         let rendered =
@@ -163,7 +163,7 @@ impl<'a> Report<'a> {
     /// Adds the PVCs that have the Etcd's labels, or that its pods mount: a PVC that a person has
     /// created has no labels.
     async fn collect_claims(&mut self, pods: &[DynamicObject]) {
-        let Named { namespace, name, .. } = self.named;
+        let RemoteEtcd { namespace, name, .. } = self.remote;
         let volumes =
             pods.iter().filter_map(|pod| pod.data.pointer("/spec/volumes")?.as_array()).flatten();
         let mounted: BTreeSet<&str> = volumes
@@ -183,7 +183,7 @@ impl<'a> Report<'a> {
 
     /// Adds the taints and conditions of the pods' nodes.
     async fn collect_nodes(&mut self, pods: &[DynamicObject]) {
-        let api: Api<Node> = Api::all(self.named.cluster.client.clone());
+        let api: Api<Node> = Api::all(self.remote.cluster.client.clone());
         let names: BTreeSet<&str> =
             pods.iter().filter_map(|pod| pod.data.pointer("/spec/nodeName")?.as_str()).collect();
         for name in names {
@@ -248,13 +248,13 @@ impl<'a> Report<'a> {
         own_containers: &[&str],
         clean: impl Fn(&str) -> String,
     ) {
-        let named = self.named;
+        let remote = self.remote;
         let wanted = pods.iter().flat_map(|pod| {
             container_runs(pod)
                 .filter(|(container, _)| own_containers.contains(container))
                 .map(move |log| (pod, log))
         });
-        let reads = wanted.map(|(pod, (container, run))| read_log(named, pod, container, run));
+        let reads = wanted.map(|(pod, (container, run))| read_log(remote, pod, container, run));
 
         for read in join_all(reads).await {
             if let Some((file, log)) = self.ok_or_note_missing(read) {
@@ -276,7 +276,7 @@ impl<'a> Report<'a> {
         resource: &ApiResource,
         labels: &str,
     ) -> Vec<DynamicObject> {
-        let client = self.named.cluster.client.clone();
+        let client = self.remote.cluster.client.clone();
         let api: Api<DynamicObject> = match namespace {
             Some(namespace) => Api::namespaced_with(client, namespace, resource),
             None => Api::all_with(client, resource),
@@ -322,7 +322,7 @@ enum ContainerRun {
 /// Reads the log of a container's present or previous run. Returns the file name for the report,
 /// and the log.
 async fn read_log(
-    named: &Named,
+    remote: &RemoteEtcd,
     pod: &DynamicObject,
     container: &str,
     run: ContainerRun,
@@ -331,7 +331,7 @@ async fn read_log(
     let namespace = pod.namespace().unwrap_or_default();
     let name = pod.name_any();
 
-    let api: Api<Pod> = Api::namespaced(named.cluster.client.clone(), &namespace);
+    let api: Api<Pod> = Api::namespaced(remote.cluster.client.clone(), &namespace);
     let params = LogParams {
         container: Some(container.to_owned()),
         previous,

@@ -7,7 +7,7 @@ use kube::Api;
 use kube::api::ListParams;
 use serde_json::json;
 
-use super::{ControllerLease, Named, RemoteError};
+use super::{ControllerLease, RemoteError, RemoteEtcd};
 use crate::admin::overview::Summary;
 use crate::base::kubernetes::Target;
 use crate::controller::observe::Pod;
@@ -16,7 +16,7 @@ use crate::controller::typed::Whole;
 use crate::controller::{Etcd, render};
 use crate::etcd::{KIND, OwnedSourceMember};
 
-impl Named {
+impl RemoteEtcd {
     /// Reads all that `status` shows.
     pub(crate) async fn summary(&self) -> Result<Summary, RemoteError> {
         self.observe().await?.ok_or_else(|| self.missing())

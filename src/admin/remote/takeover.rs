@@ -11,7 +11,7 @@ use kube::{Api, ResourceExt as _};
 use serde_json::{Value, json};
 
 use super::tunnel::Tunnel;
-use super::{Named, RemoteError};
+use super::{RemoteError, RemoteEtcd};
 use crate::admin::import::{Survey, takeover_blockers};
 use crate::base::kubernetes::Target;
 use crate::base::member::Config;
@@ -26,13 +26,13 @@ use crate::etcd_client::ClientFactory;
 /// Asks each member through a tunnel to its pod. Fails if a listed member hasn't answered.
 pub(crate) async fn survey(
     kubectl: impl Fn() -> Command,
-    named: &Named,
+    remote: &RemoteEtcd,
     etcd: &Etcd,
 ) -> Result<Survey, RemoteError> {
     let clients = ClientFactory::default();
     let mut tunnels = Vec::new();
     for ordinal in 0..etcd.spec.replicas {
-        tunnels.push(Tunnel::open(kubectl(), named, etcd, ordinal, &clients).await?);
+        tunnels.push(Tunnel::open(kubectl(), remote, etcd, ordinal, &clients).await?);
     }
 
     let endpoints: Vec<_> = tunnels.iter().map(|tunnel| tunnel.endpoint.clone()).collect();
@@ -118,9 +118,9 @@ fn compare_with_spec(members: &[Member], config: &Config, ordinal: u32) -> Optio
 
 /// Returns the command that deletes etcd-druid's webhook configuration, if there is one. Without
 /// etcd-druid's server, the webhook would reject every change of the objects.
-pub(crate) async fn webhook(named: &Named) -> Result<Option<String>, RemoteError> {
+pub(crate) async fn webhook(remote: &RemoteEtcd) -> Result<Option<String>, RemoteError> {
     const NAME: &str = "etcd-druid";
-    let api: Api<ValidatingWebhookConfiguration> = Api::all(named.cluster.client.clone());
+    let api: Api<ValidatingWebhookConfiguration> = Api::all(remote.cluster.client.clone());
     let found = Target::of_cluster("get", "validatingwebhookconfigurations", NAME)
         .call(api.get_metadata_opt(NAME))
         .await;
@@ -129,14 +129,14 @@ pub(crate) async fn webhook(named: &Named) -> Result<Option<String>, RemoteError
 
 /// Removes etcd-druid's finalizer from the Secrets of a spec. The controller can't do that, since
 /// it may write only its own Secrets.
-pub(crate) async fn release_secrets(named: &Named, etcd: &Etcd) -> Result<(), RemoteError> {
+pub(crate) async fn release_secrets(remote: &RemoteEtcd, etcd: &Etcd) -> Result<(), RemoteError> {
     let spec = json!(etcd.spec);
     let mut secrets = BTreeSet::new();
     collect_secret_names(&spec, &mut secrets);
 
-    let api = named.objects::<Secret>();
+    let api = remote.objects::<Secret>();
     for name in secrets {
-        let target = |verb| Target::in_namespace(verb, "secrets", &named.namespace, name);
+        let target = |verb| Target::in_namespace(verb, "secrets", &remote.namespace, name);
         let Some(secret) = target("get").call(api.get_metadata_opt(name)).await? else {
             continue;
         };

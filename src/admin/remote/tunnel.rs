@@ -8,7 +8,7 @@ use tokio::process::{Child, Command};
 use tokio::time::timeout;
 use zeroize::Zeroizing;
 
-use super::{Named, RemoteError};
+use super::{RemoteError, RemoteEtcd};
 use crate::base::member::PasswordRef;
 use crate::base::member::security::{ROOT, TOKEN_KEY, without_line_end};
 use crate::base::text::escaped;
@@ -29,7 +29,7 @@ impl Tunnel {
     /// Opens a tunnel to a member, with the certificates that the Etcd's own pods use.
     pub(crate) async fn open(
         kubectl: std::process::Command,
-        named: &Named,
+        remote: &RemoteEtcd,
         etcd: &Etcd,
         ordinal: u32,
         clients: &ClientFactory,
@@ -46,7 +46,7 @@ impl Tunnel {
             "port-forward",
             "--address=127.0.0.1",
             "--namespace",
-            &named.namespace,
+            &remote.namespace,
             &format!("pod/{pod}"),
             &format!(":{port}"),
         ]);
@@ -77,13 +77,13 @@ impl Tunnel {
 
         // The certificate is checked against the member's name, and not the tunnel's address.
         let host = format!("{pod}.{}-peer.{}.svc", etcd.name, etcd.namespace);
-        let running_pod = named.pod(&pod).await.ok().flatten();
+        let running_pod = remote.pod(&pod).await.ok().flatten();
         let files =
             match client_secrets(etcd, or_empty(running_pod.as_ref().map(PodLike::pod_spec))) {
                 Some([ca, certificate, key]) => Some(Files {
-                    ca: named.secret(&ca).await?,
-                    certificate: named.secret(&certificate).await?,
-                    key: named.secret(&key).await?.into(),
+                    ca: remote.secret(&ca).await?,
+                    certificate: remote.secret(&certificate).await?,
+                    key: remote.secret(&key).await?.into(),
                 }),
                 None => None,
             };
@@ -104,15 +104,18 @@ impl Tunnel {
 
 /// Returns a factory of clients that act as etcd's user root. They sign their own tokens with the
 /// members' token key, which needs no quorum, or log in with the password. Either Secret suffices.
-pub(crate) async fn as_root(named: &Named, etcd: &Etcd) -> Result<ClientFactory, RemoteError> {
+pub(crate) async fn as_root(
+    remote: &RemoteEtcd,
+    etcd: &Etcd,
+) -> Result<ClientFactory, RemoteError> {
     let Some(password_ref) = root_password(etcd) else { return Ok(ClientFactory::default()) };
-    let token_key = named
+    let token_key = remote
         .secret(&PasswordRef::new(OwnSecret::TokenKey.name(&etcd.name), TOKEN_KEY))
         .await
         .ok()
         .map(Zeroizing::new);
 
-    let secret = match named.secret(&password_ref).await {
+    let secret = match remote.secret(&password_ref).await {
         Err(error) if token_key.is_none() => return Err(error),
         secret => secret.ok().map(Zeroizing::new),
     };

@@ -16,7 +16,7 @@ use tokio::net::TcpListener;
 pub(crate) use self::fleet::Fleet;
 pub(crate) use self::recoverable::Backups;
 pub(crate) use self::rejected::Rejected;
-use crate::admin::remote::Named;
+use crate::admin::remote::RemoteEtcd;
 use crate::backup::store::Store;
 
 /// Why a part of the page can't be shown.
@@ -26,7 +26,7 @@ type PageError = Box<dyn std::error::Error + Send + Sync>;
 pub(crate) struct Sources {
     /// The first segment of every path.
     pub(crate) token: String,
-    pub(crate) cluster: Option<(Named, Arc<Fleet>)>,
+    pub(crate) cluster: Option<(RemoteEtcd, Arc<Fleet>)>,
     /// The flags that name the Kubernetes cluster in a command.
     pub(crate) cluster_flags: Vec<String>,
     /// A store, and the arguments that name the store in a command.

@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 use super::recoverable::{Commands, Window};
 use super::{PageError, Sources};
 use crate::admin::overview::{Ages, Summary};
-use crate::admin::remote::Named;
+use crate::admin::remote::RemoteEtcd;
 
 const SCRIPT_TYPE: &str = "text/javascript; charset=utf-8";
 const STYLE_TYPE: &str = "text/css; charset=utf-8";
@@ -141,15 +141,15 @@ impl Sources {
             (["api", "etcds", namespace, name, rest @ ..], Some((connected, _)), ..)
                 if is_object_name(namespace) && is_object_name(name) =>
             {
-                let named = Named {
+                let remote = RemoteEtcd {
                     cluster: connected.cluster.clone(),
                     namespace: (*namespace).to_owned(),
                     name: (*name).to_owned(),
                 };
                 match rest {
-                    [] => describe_etcd(&named.summary().await?),
+                    [] => describe_etcd(&remote.summary().await?),
                     ["store", until, length] if let Some(window) = Window::parse(until, length) => {
-                        self.describe_backups(&named, window).await?
+                        self.describe_backups(&remote, window).await?
                     }
                     _ => return Ok(None),
                 }
@@ -158,12 +158,16 @@ impl Sources {
         }))
     }
 
-    async fn describe_backups(&self, named: &Named, window: Window) -> Result<Value, PageError> {
-        let etcd = named.etcd().await?;
+    async fn describe_backups(
+        &self,
+        remote: &RemoteEtcd,
+        window: Window,
+    ) -> Result<Value, PageError> {
+        let etcd = remote.etcd().await?;
         if etcd.spec.backup.store.is_none() {
             return Ok(json!({"none": "This Etcd has no backups. Set spec.backup.store."}));
         }
-        let Some(store) = named.store(&etcd).await? else {
+        let Some(store) = remote.store(&etcd).await? else {
             return Ok(json!({
                 "none": "Its backups are in a directory of the nodes. Run etcd-warden ui \
                          --store there."
@@ -171,7 +175,7 @@ impl Sources {
         };
 
         let arguments = [
-            &[named.name.clone(), "-n".to_owned(), named.namespace.clone()],
+            &[remote.name.clone(), "-n".to_owned(), remote.namespace.clone()],
             self.cluster_flags.as_slice(),
         ]
         .concat();

@@ -17,7 +17,7 @@ use crate::base::member::{BootstrapPermit, Owner, WaitReason};
 /// - Another pod's attempt: removes the entry which that pod added, and then deletes the record.
 /// - This pod's bootstrap: repeats it while the permit is valid, and otherwise deletes the record.
 pub(super) fn never_had_a_log(facts: &Facts) -> Option<Step> {
-    if !matches!(facts.data, Data::Half | Data::None) {
+    if !matches!(facts.data, Data::WithoutLog | Data::None) {
         return None;
     }
 

@@ -180,7 +180,7 @@ pub(super) fn useless_data(facts: &Facts) -> Option<Step> {
         return None;
     }
 
-    let without_log = facts.data == Data::Half;
+    let without_log = facts.data == Data::WithoutLog;
     let is_unreadable = matches!(facts.data, Data::Unreadable(_));
     let is_learner = |live| entry::own(facts, live).is_some_and(|own| own.learner);
 
@@ -208,7 +208,7 @@ pub(super) fn unreadable(facts: &Facts) -> Option<Step> {
             );
             return Some(wait(WaitReason::DataLost, message));
         }
-        (Data::Half, _) => "half a data directory, without a log".to_owned(),
+        (Data::WithoutLog, _) => "half a data directory, without a log".to_owned(),
         (Data::None | Data::Log(_), _) => return None,
     };
 

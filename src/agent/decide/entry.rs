@@ -18,7 +18,7 @@ pub(crate) fn urls<'a>(texts: impl IntoIterator<Item = &'a String>) -> BTreeSet<
 
 /// Parses URLs for a comparison that ignores the scheme, since members switch between `http` and
 /// `https` one after the other.
-pub(crate) fn places(texts: &[String]) -> BTreeSet<MemberUrl> {
+pub(crate) fn urls_ignoring_scheme(texts: &[String]) -> BTreeSet<MemberUrl> {
     texts.iter().map(|text| MemberUrl::read(&Scheme::Http.applied_to(text))).collect()
 }
 
@@ -48,7 +48,7 @@ pub(crate) fn own<'a>(facts: &Facts, live: &'a Live) -> Option<&'a Member> {
 /// progress. Either this member added the entry and then lost the volume with the record of the
 /// add, or a pod of the same name in another Kubernetes cluster added the entry and can join again.
 fn is_abandoned(facts: &Facts, member: &Member) -> bool {
-    member.never_started() && member.listed_for >= facts.patience
+    member.never_started() && member.listed_for >= facts.progress_timeout
 }
 
 /// Returns an entry with this member's URLs whose etcd has never started, no matter who added the
@@ -83,8 +83,8 @@ fn is_provably_own(facts: &Facts, live: &Live, member: &Member) -> bool {
 
 /// Whether an entry belongs to the member with this ordinal, judging by the entry's name and URLs.
 pub(crate) fn matches_ordinal(config: &Config, ordinal: u32, member: &Member) -> bool {
-    let entry = places(&member.peer_urls);
-    let own = places(&config.peer_urls(ordinal));
+    let entry = urls_ignoring_scheme(&member.peer_urls);
+    let own = urls_ignoring_scheme(&config.peer_urls(ordinal));
     // A member has no name until its etcd has started.
     if member.name.is_empty() {
         return entry == own;
@@ -252,7 +252,7 @@ mod tests {
         live.members[0].learner = true;
         assert!(own(&facts, &live).is_none());
 
-        live.members[0].listed_for = facts.patience;
+        live.members[0].listed_for = facts.progress_timeout;
         assert!(own(&facts, &live).is_some());
     }
 

@@ -41,7 +41,7 @@ pub(crate) struct Facts {
     /// How long the API server hasn't answered.
     pub unanswered_for: Duration,
     /// How long a join may make no progress before the join counts as failed.
-    pub patience: Duration,
+    pub progress_timeout: Duration,
 }
 
 /// Content of etcd's data directory.
@@ -53,7 +53,7 @@ pub(crate) enum Data {
     Log(Identity),
     /// etcd started, but exited before writing a WAL. The member has neither voted nor acknowledged
     /// an entry.
-    Half,
+    WithoutLog,
     /// There is data, but the WAL can't be read. The text explains why.
     Unreadable(String),
 }
@@ -63,7 +63,7 @@ impl Data {
     pub(crate) const fn identity(&self) -> Option<Identity> {
         match self {
             Self::Log(identity) => Some(*identity),
-            Self::None | Self::Half | Self::Unreadable(_) => None,
+            Self::None | Self::WithoutLog | Self::Unreadable(_) => None,
         }
     }
 }

@@ -46,7 +46,7 @@ fn data() -> impl Strategy<Value = Data> {
     prop_oneof![
         3 => Just(Data::None),
         3 => (id(), cluster_id()).prop_map(|(id, of)| Data::Log(Identity::new(id, of))),
-        1 => Just(Data::Half),
+        1 => Just(Data::WithoutLog),
         1 => Just(Data::Unreadable("broken".to_owned())),
     ]
 }
@@ -185,7 +185,7 @@ fn facts() -> impl Strategy<Value = Facts> {
         peers,
         controller_view: view,
         unanswered_for: Duration::from_mins(1),
-        patience: Duration::from_mins(5),
+        progress_timeout: Duration::from_mins(5),
     })
 }
 
@@ -344,7 +344,7 @@ fn assert_forget_is_safe(facts: &Facts) {
     let record = facts.record().unwrap();
     if record.pod != facts.pod() {
         assert!(record.membership.had_no_log());
-        assert!(matches!(facts.data, Data::None | Data::Half));
+        assert!(matches!(facts.data, Data::None | Data::WithoutLog));
     } else if let MembershipState::Left { id, cluster } = record.membership {
         let is_of_this_etcd = record.etcd == facts.config.owner.uid;
         assert!(if is_of_this_etcd {

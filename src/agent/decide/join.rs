@@ -187,7 +187,7 @@ fn explain_collision(facts: &Facts, other: &Member) -> String {
             "{title} has this member's URL, and nothing shows who added it: an earlier pod whose \
              volume is lost, or an Etcd of that name in another Kubernetes cluster. It is removed \
              if it hasn't started after {} s, and this member joins then",
-            facts.patience.as_secs()
+            facts.progress_timeout.as_secs()
         );
     }
 

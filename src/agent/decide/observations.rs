@@ -1,7 +1,7 @@
 //! Derives what the data on a volume tells the controller while etcd doesn't run: whose data it is,
 //! whether the source has left, and which version the cluster has.
 
-use super::entry::places;
+use super::entry::urls_ignoring_scheme;
 use super::facts::Facts;
 use super::peer::PeerMember;
 use super::source::blocker_in_source;
@@ -58,7 +58,8 @@ fn has_source_left(facts: &Facts, stored: &StoredCluster) -> bool {
     let Some(record) = facts.own_record() else { return false };
     // The member list alone proves no migration: a cluster that has never had a source also lists
     // only its own members. So the agent's record must share a peer URL with the source.
-    let has_joined = !places(&record.joined_urls()).is_disjoint(&places(&source.peer_urls()));
+    let has_joined = !urls_ignoring_scheme(&record.joined_urls())
+        .is_disjoint(&urls_ignoring_scheme(&source.peer_urls()));
 
     let mut voters = stored.members.iter().filter(|member| !member.learner);
     let is_voter = voters.clone().any(|voter| voter.name == facts.name());

@@ -369,16 +369,16 @@ fn unstarted_entry_of_other_pod_is_removed() {
 /// Either this member added the entry and lost its volume, or a pod of the same name in another
 /// Kubernetes cluster did, which can join again.
 #[test]
-fn unstarted_entry_is_removed_after_patience() {
+fn unstarted_entry_is_removed_after_the_timeout() {
     let mut facts = joiner();
-    let added = Member { listed_for: facts.patience / 2, ..learner(7, "", &[OWN_URL]) };
+    let added = Member { listed_for: facts.progress_timeout / 2, ..learner(7, "", &[OWN_URL]) };
     facts.cluster.as_mut().unwrap().members.push(added);
 
     let words = ["a learner that hasn't started (7", "if it hasn't started after 300 s"];
     waits(&facts, "collision", WaitReason::Collision, &words);
     facts.config.ending = true;
     waits(&facts, "collision", WaitReason::Collision, &words);
-    facts.cluster.as_mut().unwrap().members[3].listed_for = facts.patience;
+    facts.cluster.as_mut().unwrap().members[3].listed_for = facts.progress_timeout;
     decides(&facts, "own_entry_learner", &Step::RemoveStray(MemberId(7)));
 }
 
@@ -520,7 +520,7 @@ fn data_of_other_cluster_neither_leaves_nor_is_forgotten() {
         controller_view(&mut facts).removal_request = Some(RemovalRequest { member: OWN });
         waits(&facts, "another_clusters_data", WaitReason::ForeignData, &words);
 
-        facts.data = Data::Half;
+        facts.data = Data::WithoutLog;
         waits(&facts, "unreadable", WaitReason::DataLost, &["nothing was changed"]);
     }
 }
@@ -596,7 +596,7 @@ fn one_of_three_kept_volumes_waits() {
 #[test]
 fn bootstrap_without_log_is_repeated_while_permit_is_valid() {
     let forming = saved(MembershipState::Bootstrapping { token: "uid-1/1".to_owned() });
-    for data in [Data::Half, Data::None] {
+    for data in [Data::WithoutLog, Data::None] {
         let mut facts = Facts { data, record: forming.clone(), ..facts() };
         decides(&facts, "never_had_a_log", &Step::Forget);
 
@@ -659,7 +659,7 @@ fn damaged_data_of_voter_waits_for_a_person() {
 
 #[test]
 fn data_without_log_waits_for_cluster() {
-    let facts = Facts { data: Data::Half, record: running(), ..facts() };
+    let facts = Facts { data: Data::WithoutLog, record: running(), ..facts() };
     waits(&facts, "useless_data", WaitReason::Unreachable, &["main-client"]);
 }
 

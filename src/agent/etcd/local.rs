@@ -31,7 +31,7 @@ pub(crate) struct Local {
     /// Whether this member's keys differ from those of a majority of the voters.
     is_outvoted: AtomicBool,
     /// The minimum timeout of the health check's requests.
-    patience: Duration,
+    min_health_timeout: Duration,
     checks_writes: bool,
 }
 
@@ -76,18 +76,22 @@ impl Local {
             is_switching: AtomicBool::new(false),
             is_withdrawn: AtomicBool::new(false),
             is_outvoted: AtomicBool::new(false),
-            patience: Duration::ZERO,
+            min_health_timeout: Duration::ZERO,
             checks_writes: false,
         }
     }
 
     /// Sets how long etcd may take to answer, and whether a health check includes a write.
-    pub(crate) fn with_health_check(self, patience: Duration, checks_writes: bool) -> Self {
-        Self { patience, checks_writes, ..self }
+    pub(crate) fn with_health_check(
+        self,
+        min_health_timeout: Duration,
+        checks_writes: bool,
+    ) -> Self {
+        Self { min_health_timeout, checks_writes, ..self }
     }
 
     /// Sets the configuration and ordinal that etcd runs with, or `None` once etcd has stopped.
-    pub(crate) fn runs(&self, started_with: Option<(&Config, u32)>) {
+    pub(crate) fn set_running(&self, started_with: Option<(&Config, u32)>) {
         let running = started_with.map(|(config, ordinal)| LocalListener {
             scheme: config.endpoints.client_scheme,
             port: config.endpoints.client_port,
@@ -127,7 +131,7 @@ impl Local {
         let endpoint = self
             .mounted
             .connect(&format!("{}://{}:{port}", scheme.name(), self.address), Some(&host));
-        Some(endpoint.map(|endpoint| endpoint.with_patience(self.patience)))
+        Some(endpoint.map(|endpoint| endpoint.with_patience(self.min_health_timeout)))
     }
 
     /// Returns the member's status, or `None` if etcd doesn't run.
@@ -203,14 +207,14 @@ impl Local {
     /// Returns the member's role from its metrics.
     pub(crate) async fn role_without_user(&self) -> Result<Role, EtcdError> {
         role_from_metrics(&self.metrics().await?)
-            .map_err(|error| EtcdError::odd(&self.metrics_url(), &error.to_string()))
+            .map_err(|error| EtcdError::unexpected_answer(&self.metrics_url(), &error.to_string()))
     }
 
     /// Returns the member list from the peer port. A linearizable read comes first, so that the
     /// list is up to date: after the read, the member has applied all changes that were committed
     /// before.
     pub(crate) async fn list_without_user(&self) -> Result<List, EtcdError> {
-        let gone = || EtcdError::odd("the own member", "etcd does not run");
+        let gone = || EtcdError::unexpected_answer("the own member", "etcd does not run");
         let url = self.running().ok_or_else(gone)?.peer_url;
         let Some(endpoint) = self.endpoint() else { return Err(gone()) };
 

@@ -128,7 +128,7 @@ impl Seen {
         &self,
         ask: impl AsyncFn(&Endpoint) -> Result<T, EtcdError>,
     ) -> Result<T, EtcdError> {
-        let mut rejected = EtcdError::odd("the service endpoints", "none of them");
+        let mut rejected = EtcdError::unexpected_answer("the service endpoints", "none of them");
         for endpoint in &self.endpoints {
             match ask(endpoint).await {
                 Err(error) if error.is(Kind::Unhealthy) => rejected = error,
@@ -222,7 +222,7 @@ impl Observer {
 
     /// Sets whether this pod has been a member before. Only then is the Etcd's own Service expected
     /// to answer.
-    pub(crate) const fn has_past(&mut self, was_member: bool) {
+    pub(crate) const fn set_was_member(&mut self, was_member: bool) {
         self.was_member = was_member;
     }
 
@@ -412,7 +412,8 @@ impl Observer {
         leader: MemberId,
         ask: impl AsyncFn(Endpoint) -> Result<(), EtcdError>,
     ) -> Result<(), EtcdError> {
-        let mut rejected = EtcdError::odd("the service endpoints", "no client URL of the leader");
+        let mut rejected =
+            EtcdError::unexpected_answer("the service endpoints", "no client URL of the leader");
         let Some(endpoint) = seen.endpoints.first() else { return Err(rejected) };
         let list = endpoint.list(None).await?;
 
@@ -691,8 +692,9 @@ mod tests {
         let (own, source) = ("http://main-client:2379", "http://source-1:2379");
         let rejected =
             |url| EtcdError::of_status(url, &tonic::Status::unavailable("Connection refused"));
-        let message =
-            |errors: Vec<EtcdError>, has_past| explain_no_answer(errors, has_past).message;
+        let message = |errors: Vec<EtcdError>, set_was_member| {
+            explain_no_answer(errors, set_was_member).message
+        };
         let (of_own, of_source) =
             (format!("{own}: Connection refused"), format!("{source}: Connection refused"));
         assert_eq!(

@@ -78,7 +78,9 @@ pub(super) async fn may_run_at(mounted: &Mounted, url: &str, cluster: ClusterId)
 pub(crate) async fn storage_minor(mounted: &Mounted, url: &str) -> Result<Minor, EtcdError> {
     let versions =
         with_timeout(url, ANSWER_TIMEOUT, PeerPort::from_pod(mounted, url)?.versions()).await?;
-    versions.storage_minor().ok_or_else(|| EtcdError::odd(url, "no version of its data"))
+    versions
+        .storage_minor()
+        .ok_or_else(|| EtcdError::unexpected_answer(url, "no version of its data"))
 }
 
 /// A client of one peer URL.
@@ -115,8 +117,9 @@ impl PeerPort {
     pub(super) async fn ask(&self) -> Result<Peer, EtcdError> {
         let list =
             with_timeout(&self.url, ANSWER_TIMEOUT, self.get("/members", ANSWER_BYTES_MAX)).await?;
-        let cluster = cluster_id_from_headers(list.headers())
-            .ok_or_else(|| EtcdError::odd(&self.url, "a list of members without a cluster's id"))?;
+        let cluster = cluster_id_from_headers(list.headers()).ok_or_else(|| {
+            EtcdError::unexpected_answer(&self.url, "a list of members without a cluster's id")
+        })?;
 
         // A timeout leaves the versions unknown, and is no error: since 3.6, `/version` blocks
         // during a defragmentation, although the member runs.
@@ -161,7 +164,8 @@ impl PeerPort {
     }
 
     fn parse<T: DeserializeOwned>(&self, body: &[u8]) -> Result<T, EtcdError> {
-        serde_json::from_slice(body).map_err(|error| EtcdError::odd(&self.url, &error.to_string()))
+        serde_json::from_slice(body)
+            .map_err(|error| EtcdError::unexpected_answer(&self.url, &error.to_string()))
     }
 
     async fn get(&self, path: &str, bytes_max: usize) -> Result<Response<Bytes>, EtcdError> {
@@ -169,7 +173,7 @@ impl PeerPort {
         if !answer.status().is_success() {
             let what =
                 format!("{path} is answered {}, which a peer URL of etcd is not", answer.status());
-            return Err(EtcdError::odd(&self.url, &what));
+            return Err(EtcdError::unexpected_answer(&self.url, &what));
         }
         Ok(answer)
     }
@@ -182,14 +186,14 @@ impl PeerPort {
         bytes_max: usize,
     ) -> Result<Response<Bytes>, EtcdError> {
         let url = &self.url;
-        let invalid = || EtcdError::odd(url, "it is no URL of a host and a port");
+        let invalid = || EtcdError::unexpected_answer(url, "it is no URL of a host and a port");
         let target = Url::parse(url).and_then(|url| url.join(path)).map_err(|_| invalid())?;
 
         let answer = self.client.send(Request::get(target.as_str()), body.into(), bytes_max).await;
         answer.map_err(|error| match error {
             Http1Error::Request(_) => invalid(),
             Http1Error::Connection(cause) => EtcdError::of_peer(url, &cause),
-            Http1Error::Body(cause) => EtcdError::odd(url, &cause.to_string()),
+            Http1Error::Body(cause) => EtcdError::unexpected_answer(url, &cause.to_string()),
         })
     }
 }

@@ -65,7 +65,7 @@ pub(crate) struct Modes {
 pub(crate) struct Mode {
     /// Whether the endpoint listens without TLS although it has certificates, as while TLS is being
     /// switched on or off. The client port then serves both schemes.
-    pub(crate) is_plain: bool,
+    pub(crate) listens_without_tls: bool,
     /// Whether etcd creates the certificates itself.
     pub(crate) is_automatic: bool,
 }

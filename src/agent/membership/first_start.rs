@@ -29,7 +29,7 @@ impl FirstStart {
     pub(crate) fn is_repeated(self, facts: &Facts) -> Result<bool, Blocker> {
         let removal_requested =
             facts.controller_view().is_some_and(|view| view.removal_request.is_some());
-        if !matches!(facts.data, Data::Half | Data::None) || removal_requested {
+        if !matches!(facts.data, Data::WithoutLog | Data::None) || removal_requested {
             return Ok(false);
         }
 

@@ -160,9 +160,10 @@ impl Agent {
         Ok(remove(seen, id).await)
     }
 
-    /// Whether etcd repeatedly exits on the data of a member that was never promoted. That data is
-    /// only a copy, and can be copied again. If so, also resets the count of exits.
-    pub(crate) fn is_useless_copy(&mut self, facts: &Facts, id: MemberId) -> bool {
+    /// Gives up a learner's data if etcd repeatedly exits on it: that data is only a copy, and can
+    /// be copied again. Then resets the count of exits and returns `true`, so that the caller
+    /// removes the member.
+    pub(crate) fn abandon_failing_copy(&mut self, facts: &Facts, id: MemberId) -> bool {
         let useless = self.early_exits >= EARLY_EXITS_MAX
             && facts.live().is_some_and(|live| live.is_learner(id));
         if useless {

@@ -7,7 +7,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::agent::decide::entry::{matches_ordinal, places};
+use crate::agent::decide::entry::{matches_ordinal, urls_ignoring_scheme};
 use crate::agent::decide::facts::{Data, Facts, Live};
 use crate::agent::etcd::peer::PeerMember;
 use crate::agent::membership::handshake::dial;
@@ -18,9 +18,9 @@ use crate::etcd_client::{Endpoint, EtcdError, Kind, List};
 /// Finds this member's first configured peer URL among `urls`, under either scheme, and returns the
 /// scheme that it has there.
 fn scheme_of_own_url(facts: &Facts, urls: &[String]) -> Option<Scheme> {
-    let own = places(facts.config.peer_urls(facts.ordinal).get(..1)?);
+    let own = urls_ignoring_scheme(facts.config.peer_urls(facts.ordinal).get(..1)?);
     urls.iter()
-        .find(|url| places(std::slice::from_ref(url)) == own)
+        .find(|url| urls_ignoring_scheme(std::slice::from_ref(url)) == own)
         .map(|url| Scheme::from_url(url))
 }
 
@@ -50,9 +50,9 @@ fn last_known_scheme(facts: &Facts) -> Option<Scheme> {
 impl Agent {
     /// Notes the scheme that this pod is to have.
     pub(crate) fn want_peer_scheme(&mut self, config: &Config) {
-        let is_plain = self.context.mounted.modes.peers.is_plain;
+        let listens_without_tls = self.context.mounted.modes.peers.listens_without_tls;
         self.wanted_peer_scheme =
-            if is_plain { Scheme::Http } else { config.endpoints.peer_scheme };
+            if listens_without_tls { Scheme::Http } else { config.endpoints.peer_scheme };
     }
 
     /// Sets the peer scheme in `facts.config` to the one that etcd must start with: the scheme that

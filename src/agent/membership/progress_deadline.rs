@@ -24,14 +24,14 @@ pub(crate) enum Stage {
 /// Remembers since when a join has made no progress.
 #[derive(Debug)]
 pub(crate) struct ProgressDeadline {
-    patience: Duration,
+    progress_timeout: Duration,
     since: Option<(Stage, Instant)>,
 }
 
 impl ProgressDeadline {
-    /// Creates a detector. `patience` is the time that a join may take without progress.
-    pub(crate) const fn new(patience: Duration) -> Self {
-        Self { patience, since: None }
+    /// Creates a detector. `progress_timeout` is the time that a join may take without progress.
+    pub(crate) const fn new(progress_timeout: Duration) -> Self {
+        Self { progress_timeout, since: None }
     }
 
     /// Records an observation. Returns whether the join has failed by now.
@@ -39,7 +39,7 @@ impl ProgressDeadline {
         match self.since {
             _ if stage == Stage::Excused => self.since = None,
             Some((before, since)) if before == stage => {
-                return now.duration_since(since) >= self.patience;
+                return now.duration_since(since) >= self.progress_timeout;
             }
             _ => self.since = Some((stage, now)),
         }
@@ -57,7 +57,7 @@ mod tests {
         Stage::Behind { received: 7, applied }
     }
 
-    /// Observes these stages, half the patience apart. Returns whether the join has failed at the
+    /// Observes these stages, half the timeout apart. Returns whether the join has failed at the
     /// last one.
     fn fails_after(stages: &[Stage]) -> bool {
         let (mut stall, start) = (ProgressDeadline::new(PATIENCE), Instant::now());

@@ -134,7 +134,7 @@ impl Settings<'_> {
         }
 
         // While TLS is being switched on or off, the client port serves both schemes.
-        if modes.clients.is_plain {
+        if modes.clients.listens_without_tls {
             for key in ["listen-client-urls", "advertise-client-urls"] {
                 let urls = file.get(key).and_then(Value::as_str).unwrap_or_default();
                 let plain: Vec<String> =
@@ -160,7 +160,7 @@ impl Settings<'_> {
         // On the way back to plain HTTP, don't verify the peers' addresses. The switch needs a
         // quorum, and peers that reject each other's addresses have none.
         let is_leaving_tls =
-            modes.peers.is_plain && self.config.endpoints.peer_scheme == Scheme::Https;
+            modes.peers.listens_without_tls && self.config.endpoints.peer_scheme == Scheme::Https;
         if is_leaving_tls && !modes.peers.is_automatic {
             if self.release.minor.can_skip_client_san_verification() {
                 let skip =

@@ -396,7 +396,7 @@ impl OwnPod {
     }
 
     fn starts(&self) -> Option<SeenStarts> {
-        self.report.as_ref()?.seen()
+        self.report.as_ref()?.seen_starts()
     }
 }
 

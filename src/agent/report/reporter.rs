@@ -19,7 +19,7 @@ use crate::agent::decide::Blocker;
 use crate::agent::decide::facts::{Data, Member};
 use crate::agent::report::api::{ApiError, ApiServer, OwnPod};
 use crate::agent::volume::record::{MembershipState, RecordState};
-use crate::base::member::stamp::{RENEWED, Stamp};
+use crate::base::member::stamp::{REPORT_RENEW_INTERVAL, Stamp};
 use crate::base::pb::etcdserverpb;
 use crate::base::pb::etcdserverpb::StatusResponse;
 use crate::etcd::source_names::{needs_alias, url_checksum};
@@ -88,7 +88,7 @@ impl Reporter {
     }
 
     /// Sets what is in the volume, and which member the data belongs to: see [`describe_volume`].
-    pub(crate) fn volume(
+    pub(crate) fn set_volume(
         &mut self,
         pod: &str,
         data: &Data,
@@ -99,7 +99,7 @@ impl Reporter {
     }
 
     /// Sets the members from an observed cluster.
-    pub(crate) fn members(&mut self, members: &[Member]) {
+    pub(crate) fn set_members(&mut self, members: &[Member]) {
         self.replace_members(members.iter().map(Listed::from));
         for member in members {
             self.note_urls(member.id, &member.name, &member.peer_urls);
@@ -169,7 +169,7 @@ impl Reporter {
     }
 
     /// Sets the member's role, which is `None` while etcd doesn't run.
-    pub(crate) fn role(&mut self, role: Option<Role>) {
+    pub(crate) fn set_role(&mut self, role: Option<Role>) {
         self.report.role = role;
         if role.is_none() {
             self.report.stamp.cluster.unreached_since.clear();
@@ -199,7 +199,7 @@ impl Reporter {
 
     /// Sets what the member waits for, or `None`. The start of the wait only changes with the
     /// reason, since the message often has a number that changes.
-    pub(crate) fn waits(&mut self, blocker: Option<&Blocker>) {
+    pub(crate) fn set_waiting(&mut self, blocker: Option<&Blocker>) {
         let before = self.report.waiting.take();
         let Some(blocker) = blocker else { return };
         let since = match before {
@@ -217,7 +217,7 @@ impl Reporter {
             return self.write_at_once().await;
         }
 
-        if self.renewed.elapsed() >= RENEWED.unsigned_abs() {
+        if self.renewed.elapsed() >= REPORT_RENEW_INTERVAL.unsigned_abs() {
             // Renew the old report, without the deferred changes. Newer numbers would make the
             // controller write too.
             self.send(written, Precondition::None).await?;
@@ -367,7 +367,7 @@ fn volume_of(data: &Data, noted: &RecordState, is_first_start: bool) -> member::
         }
         (Data::None, RecordState::None) => member::Volume::Empty,
         // A first start can't have lost data: etcd acknowledges nothing before writing a WAL.
-        (Data::None | Data::Half, RecordState::Record(record))
+        (Data::None | Data::WithoutLog, RecordState::Record(record))
             if is_first_start || record.membership.had_no_log() =>
         {
             member::Volume::Empty
@@ -378,7 +378,9 @@ fn volume_of(data: &Data, noted: &RecordState, is_first_start: bool) -> member::
         (Data::None, RecordState::Unreadable(error)) | (Data::Unreadable(error), _) => {
             member::Volume::Unreadable(crate::base::text::tail(error))
         }
-        (Data::Half, _) => member::Volume::Unreadable("a data directory without a log".to_owned()),
+        (Data::WithoutLog, _) => {
+            member::Volume::Unreadable("a data directory without a log".to_owned())
+        }
     }
 }
 
@@ -480,7 +482,7 @@ mod tests {
         assert_eq!(volume_of(&Data::None, &RecordState::None, false), member::Volume::Empty);
         assert!(matches!(volume_of(&Data::None, &noted, false), member::Volume::Unreadable(_)));
         assert!(matches!(
-            volume_of(&Data::Half, &RecordState::None, false),
+            volume_of(&Data::WithoutLog, &RecordState::None, false),
             member::Volume::Unreadable(_)
         ));
 
@@ -521,7 +523,7 @@ mod tests {
             member::Volume::Empty
         );
 
-        for data in [Data::None, Data::Half] {
+        for data in [Data::None, Data::WithoutLog] {
             assert_eq!(
                 volume_of(&data, &noted(MembershipState::Running { id, cluster }), true),
                 member::Volume::Empty

@@ -129,7 +129,7 @@ impl Agent {
         // etcd that was only stopped to close its client port: it is started again first.
         let request = pod.as_ref().and_then(OwnPod::eviction_request);
         if let Some(request) = request.filter(|request| request.name == facts.name())
-            && !self.is_closed()
+            && !self.is_client_port_closed()
         {
             let step = decide_eviction(request, member_list(&observation.seen));
             self.evict(&facts.config, request, step, observation.seen.as_ref().ok()).await;
@@ -226,7 +226,9 @@ impl Agent {
             // etcd was only stopped to close its client port before the member leaves. Start it
             // again: the cluster may reject the removal, and needs this voter until then.
             Step::Leave(own)
-                if self.is_closed() && is_listed(own) && facts.identity() == Some(own) =>
+                if self.is_client_port_closed()
+                    && is_listed(own)
+                    && facts.identity() == Some(own) =>
             {
                 self.start(&facts, seen, shutdown).await
             }
@@ -265,7 +267,7 @@ impl Agent {
         let Some(identity) = facts.identity() else { return Ok(AfterStep::Now) };
         // A learner whose etcd keeps exiting removes itself, to join again with a fresh copy.
         if let Some(member) = facts.id_in_log()
-            && self.is_useless_copy(facts, member)
+            && self.abandon_failing_copy(facts, member)
         {
             return self.remove_own(facts, seen, member).await;
         }

@@ -27,7 +27,7 @@ impl Agent {
         let blocked_by_lock = self.lock_volume();
         let stored = self.context.volume.record().read();
         let was_member_before = stored != RecordState::None;
-        self.observer.has_past(was_member_before);
+        self.observer.set_was_member(was_member_before);
 
         // A volume that was copied from another namespace must not contact the original cluster.
         let original_namespace = stored.copied_from(self.context.api.namespace());
@@ -87,7 +87,7 @@ impl Agent {
             peers: Vec::new(),
             controller_view,
             unanswered_for: self.unanswered_since.map_or(Duration::ZERO, |since| since.elapsed()),
-            patience: self.context.patience,
+            progress_timeout: self.context.progress_timeout,
         };
 
         let volume = &self.context.volume;
@@ -104,7 +104,7 @@ impl Agent {
 
         self.choose_peer_scheme(&mut facts);
         // A client port that has certificates and still accepts plain HTTP serves both schemes.
-        let serves_both_schemes = self.context.mounted.modes.clients.is_plain;
+        let serves_both_schemes = self.context.mounted.modes.clients.listens_without_tls;
         if serves_both_schemes {
             facts.config.endpoints.client_scheme = Scheme::Https;
         }
@@ -239,9 +239,14 @@ impl Agent {
         let name = facts.name();
         let api = self.context.api.clone();
         let reporter = self.reporter.get_or_insert_with(|| Reporter::new(api, uid, name));
-        reporter.volume(&self.context.pod, &facts.data, &facts.record, self.first_start.is_some());
-        reporter.role(None);
-        reporter.members(facts.live().map_or(&[], |live| &live.members));
+        reporter.set_volume(
+            &self.context.pod,
+            &facts.data,
+            &facts.record,
+            self.first_start.is_some(),
+        );
+        reporter.set_role(None);
+        reporter.set_members(facts.live().map_or(&[], |live| &live.members));
 
         let report = reporter.report();
         add_observations(report, facts, stored);

@@ -150,14 +150,14 @@ impl Agent {
     /// Applies the present configuration, and returns whether a succession has replaced the
     /// member's cluster.
     async fn was_cluster_replaced(&mut self, run: &mut EtcdRun) -> bool {
-        if !run.is_unconfirmed {
+        if !run.needs_succession_check {
             return false;
         }
         let Some(cluster) = run.record.membership.cluster() else { return false };
 
         let former = self.context.api.former_clusters().await;
         let read = self.context.api.configuration().await;
-        run.is_unconfirmed = former.is_err() || read.is_err();
+        run.needs_succession_check = former.is_err() || read.is_err();
         if let Ok(read) = read {
             self.want_peer_scheme(&read.config);
             self.observer.set_asks_source(!read.has_source_left);
@@ -184,7 +184,7 @@ impl Agent {
 
         if let Some(reporter) = &mut self.reporter {
             let noted = RecordState::Record(Box::new(record.clone()));
-            reporter.volume(&self.context.pod, &data, &noted, self.first_start.is_some());
+            reporter.set_volume(&self.context.pod, &data, &noted, self.first_start.is_some());
         }
         Ok(())
     }
@@ -216,7 +216,7 @@ impl Agent {
                 );
 
                 if let Some(reporter) = &mut self.reporter {
-                    reporter.role(Some(Role::Learner));
+                    reporter.set_role(Some(Role::Learner));
                 }
 
                 self.report_wait(Some(&blocker)).await;

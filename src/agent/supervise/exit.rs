@@ -61,7 +61,7 @@ impl Agent {
         let Some(end) = self.context.volume.log_end() else { return };
         let Some(reporter) = &mut self.reporter else { return };
         reporter.report().committed = Some(end.committed);
-        reporter.role(None);
+        reporter.set_role(None);
 
         match timeout(LAST_REPORT_TIMEOUT, reporter.write_at_once()).await {
             Ok(Ok(())) => {}

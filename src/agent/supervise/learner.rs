@@ -49,7 +49,7 @@ impl Agent {
         observed: &ClusterView,
     ) -> JoinFacts {
         if let Some(reporter) = &mut self.reporter {
-            reporter.role(Some(Role::Learner));
+            reporter.set_role(Some(Role::Learner));
             reporter.progress(status, observed.as_ref().ok().and_then(|seen| seen.reference()));
         }
 
@@ -180,7 +180,7 @@ impl Agent {
         }
 
         join.reported_at = Some(Instant::now());
-        reporter.waits(Some(&Blocker::new(WaitReason::CatchingUp, progress)));
+        reporter.set_waiting(Some(&Blocker::new(WaitReason::CatchingUp, progress)));
         if let Err(error) = reporter.write_at_once().await {
             tracing::warn!(fault = %error, "the report can't be written");
         }
@@ -285,7 +285,7 @@ impl Agent {
             if awaits_backlog { Stage::Excused } else { Stage::Behind { received, applied } };
         let join = join_facts(run, Some(blocker.clone()), stage);
         if let Some(reporter) = &mut self.reporter {
-            reporter.role(None);
+            reporter.set_role(None);
         }
 
         // A learner that never answers must still be able to give up or leave. Ask the decision

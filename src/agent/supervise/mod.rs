@@ -32,7 +32,7 @@ use crate::agent::process::child::Child;
 use crate::agent::report::meter::Meter;
 use crate::agent::state::{AfterStep, Agent, BUSY_INTERVAL, CheckOutcome};
 use crate::agent::volume::record::Record;
-use crate::agent::volume::v2_store::Watched;
+use crate::agent::volume::v2_store::V2RequestCache;
 use crate::base::member::MemberId;
 
 /// Time between two checks of a settled voter: one that is healthy and has nothing in progress.
@@ -40,7 +40,7 @@ const SETTLED_INTERVAL: Duration = Duration::from_secs(10);
 /// How long a voter stays at `BUSY_INTERVAL` after a comparison or a member's removal, to notice a
 /// migration's next request soon. The controller sends that once all voters have reported, which
 /// takes up to `SETTLED_INTERVAL`.
-const ALERT_TIME: Duration = SETTLED_INTERVAL.saturating_mul(2);
+const BUSY_AFTER_MIGRATION_STEP: Duration = SETTLED_INTERVAL.saturating_mul(2);
 /// Time limit for etcd's own shutdown, within the pod's 60 s together with the handover and the
 /// drain time.
 const SHUTDOWN_GRACE: Duration = Duration::from_secs(18);
@@ -70,20 +70,20 @@ pub(super) struct EtcdRun {
     /// How far etcd has applied the WAL.
     pub(super) applied: AppliedIndex,
     /// Whether the WAL holds requests of the v2 API.
-    pub(super) v2: Watched,
+    pub(super) v2: V2RequestCache,
     pub(super) meter: Meter,
     /// The task that runs in the background.
     pub(super) task: Option<RunningTask>,
     /// Whether etcd was started while the API server didn't answer, and the agent has yet to check
     /// that no succession has replaced the member's cluster.
-    pub(super) is_unconfirmed: bool,
+    pub(super) needs_succession_check: bool,
     /// Whether the spec is known to have the replicas and TLS settings that etcd's member list
     /// needs.
     pub(super) has_fitting_list: bool,
     /// Whether the member still has no leader after the time that an election takes.
     pub(super) is_without_quorum: bool,
     /// When the voter last compared the members, or saw that one had left.
-    pub(super) alerted_at: Option<Instant>,
+    pub(super) last_migration_step_at: Option<Instant>,
     pub(super) handshakes: Handshakes,
     pub(super) logins: LoginCheck,
 }

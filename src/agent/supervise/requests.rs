@@ -73,7 +73,7 @@ impl Agent {
     pub(super) async fn compare_on_request(&mut self, comparer: &mut Comparer, pod: &OwnPod) {
         let Some(reporter) = &mut self.reporter else { return };
         comparer.note_members(&reporter.report().members);
-        let Some(request) = pod.task_request().filter(|request| request.task.is_comparison())
+        let Some(request) = pod.task_request().filter(|request| request.task.reports_in_stamp())
         else {
             comparer.reset();
             reporter.stamp().keys.comparing = None;

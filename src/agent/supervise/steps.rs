@@ -139,7 +139,7 @@ impl Agent {
             ..PodRequests::default()
         };
 
-        if requests.disturbs_clients(own) && !self.is_closed() {
+        if requests.disturbs_clients(own) && !self.is_client_port_closed() {
             requests.drain_time = self.drain_time().await;
         }
         if matches!(self.withdrawal, Some(Withdrawal::Unready(_))) {

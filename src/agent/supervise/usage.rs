@@ -6,7 +6,7 @@ use crate::agent::membership::preflight::room_to_join;
 use crate::agent::report::meter::Meter;
 use crate::agent::report::reporter::Reporter;
 use crate::agent::state::Agent;
-use crate::agent::volume::v2_store::Watched;
+use crate::agent::volume::v2_store::V2RequestCache;
 use crate::base::pb::etcdserverpb::StatusResponse;
 
 /// Time after which an applied entry is on the disk, too.
@@ -40,11 +40,11 @@ impl AppliedIndex {
 impl Agent {
     /// Reports whether the WAL holds requests of the v2 API, at which etcd 3.7 would exit. Call it
     /// only for a voter: a learner may not have received the whole WAL yet.
-    pub(super) async fn report_v2(&mut self, watched: &mut Watched) {
+    pub(super) async fn report_v2(&mut self, cache: &mut V2RequestCache) {
         let Ok(binary) = &self.context.binary else { return };
-        watched.observe(binary.release, &self.context.volume).await;
+        cache.observe(binary.release, &self.context.volume).await;
         if let Some(reporter) = &mut self.reporter {
-            reporter.report().holds_v2 = watched.holds();
+            reporter.report().holds_v2 = cache.holds();
         }
     }
 

@@ -18,7 +18,7 @@ use crate::etcd_client::List;
 impl Agent {
     /// Derives the outvoted members from the last comparison, and begins the next comparison when
     /// it is due.
-    pub(super) async fn hold_vote(
+    pub(super) async fn update_outvoted_members(
         &mut self,
         comparer: &mut Comparer,
         own: MemberId,

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::io;
 use std::time::{Duration, Instant};
 
-use super::{ALERT_TIME, EtcdRun, NO_QUORUM, RESOLVED_WITHIN, SETTLED_INTERVAL};
+use super::{BUSY_AFTER_MIGRATION_STEP, EtcdRun, NO_QUORUM, RESOLVED_WITHIN, SETTLED_INTERVAL};
 use crate::agent::decide::Blocker;
 use crate::agent::decide::facts::Facts;
 use crate::agent::membership::handshake::find_unreached;
@@ -50,12 +50,14 @@ impl Agent {
         let outcome = self.check_voter(facts, run, status, departure_blocker).await?;
         let has_member_left = self.count_listed() < listed_before;
         if run.comparer.is_running() || has_member_left {
-            run.alerted_at = Some(Instant::now());
+            run.last_migration_step_at = Some(Instant::now());
         }
 
         let is_busy = has_pending_removal
             || departure_blocker.is_some()
-            || run.alerted_at.is_some_and(|at| at.elapsed() < ALERT_TIME)
+            || run
+                .last_migration_step_at
+                .is_some_and(|at| at.elapsed() < BUSY_AFTER_MIGRATION_STEP)
             || self.withdrawal.is_some()
             || self.vote.is_lost()
             || run.vote_comparer.is_running()
@@ -146,7 +148,7 @@ impl Agent {
         }
 
         if let Ok(alarms) = endpoint.alarms().await {
-            self.hold_vote(&mut run.vote_comparer, own, &list, &alarms).await;
+            self.update_outvoted_members(&mut run.vote_comparer, own, &list, &alarms).await;
             self.report_alarms(&facts.config, &list, alarms).await;
         }
 
@@ -195,7 +197,7 @@ impl Agent {
         departure_blocker: Option<&Blocker>,
     ) -> CheckOutcome {
         let Some(reporter) = &mut self.reporter else { return CheckOutcome::Again(BUSY_INTERVAL) };
-        reporter.role(Some(role));
+        reporter.set_role(Some(role));
         if let Some(version) = self.context.volume.cluster_version() {
             reporter.stamp().cluster.cluster_version = Some(version.minor.to_string());
         }

@@ -107,7 +107,7 @@ impl Volume {
         let path = self.data();
         match fs::read_dir(&path).and_then(|mut entries| entries.next().transpose()) {
             // Files without a WAL, as during etcd's first start or after an interrupted one.
-            Ok(Some(_)) => Data::Half,
+            Ok(Some(_)) => Data::WithoutLog,
             Ok(None) => Data::None,
             Err(error) if error.kind() == io::ErrorKind::NotFound => Data::None,
             Err(error) => Data::Unreadable(format!("can't read {}: {error}", path.display())),
@@ -234,7 +234,7 @@ mod tests {
         fs::create_dir_all(volume.data()).unwrap();
         assert_eq!(volume.observe(), Data::None);
         fs::create_dir_all(volume.data().join("member/snap")).unwrap();
-        assert_eq!(volume.observe(), Data::Half);
+        assert_eq!(volume.observe(), Data::WithoutLog);
 
         fs::create_dir_all(volume.data().join("member/wal")).unwrap();
         assert!(matches!(volume.observe(), Data::Unreadable(_)));

@@ -61,7 +61,7 @@ fn is_v2(entry: &Entry) -> bool {
 /// Remembers whether the WAL of a running etcd has v2 requests. The WAL has hundreds of megabytes,
 /// and so is read rarely.
 #[derive(Debug, Default)]
-pub(crate) struct Watched {
+pub(crate) struct V2RequestCache {
     last: Option<WalScan>,
 }
 
@@ -72,7 +72,7 @@ struct WalScan {
     holds: bool,
 }
 
-impl Watched {
+impl V2RequestCache {
     /// Returns whether the WAL has v2 requests, or `None` before the first read.
     pub(crate) fn holds(&self) -> Option<bool> {
         self.last.as_ref().map(|seen| seen.holds)
@@ -176,10 +176,10 @@ mod tests {
     #[test]
     fn log_with_v2_requests_is_read_more_often() {
         let (now, old) = (Instant::now(), Path::new("1.snap"));
-        let seen = |holds| Watched {
+        let seen = |holds| V2RequestCache {
             last: Some(WalScan { at: now, snapshot: Some(old.to_owned()), holds }),
         };
-        assert!(Watched::default().is_due(now, None));
+        assert!(V2RequestCache::default().is_due(now, None));
         assert!(!seen(true).is_due(now, Some(old)));
         assert!(seen(true).is_due(now, Some(Path::new("2.snap"))));
         assert!(seen(true).is_due(now + INTERVAL_WITH_V2, Some(old)));

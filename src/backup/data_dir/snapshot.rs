@@ -82,7 +82,7 @@ pub(crate) struct SnapshotFile {
     pub(crate) has_checksum: bool,
     /// A message if the file is truncated, has an impossible length, or was unpacked only in part.
     /// It is set even if no key is lost.
-    pub(crate) cut: Option<String>,
+    pub(crate) length_error: Option<String>,
     /// Whether lines of text precede the database in the file.
     pub(crate) is_behind_text: bool,
     pub(crate) buckets: Arc<Buckets>,
@@ -111,11 +111,11 @@ impl SnapshotFile {
     pub(crate) fn open(path: &Path, scratch: &Path) -> Result<Self, FileError> {
         let (mut file, _) = Self::prepare(path, scratch, Damage::Rejected)?;
         // Accept a truncated file if it has lost only free pages, which a trial salvage shows.
-        if let Some(cut) = &file.cut
+        if let Some(length_error) = &file.length_error
             && !Salvage::read(&file.database, Suspects::Kept)
                 .is_ok_and(|salvage| salvage.loss.has_all_changes())
         {
-            return Err(damaged(path, cut));
+            return Err(damaged(path, length_error));
         }
 
         file.position =
@@ -182,7 +182,7 @@ impl SnapshotFile {
             original: self.original.clone(),
             database: self.database.clone(),
             position: salvage.position(),
-            cut: self.cut.clone(),
+            length_error: self.length_error.clone(),
             buckets: Arc::clone(&salvage.buckets),
             findings: Vec::new(),
             salvage: Some(salvage),
@@ -252,7 +252,7 @@ impl SnapshotFile {
         let roots = MetaPage::read(&file);
         let is_garbled =
             unpack_error.as_ref().is_some_and(|(kind, _)| *kind != io::ErrorKind::UnexpectedEof);
-        let cut = describe_length(length, &roots);
+        let length_error = describe_length(length, &roots);
         // With one damaged meta page, etcd uses the other, which may be older.
         let findings = if roots.len() == 1 {
             vec![DataFinding::MetaPage(path.to_owned())]
@@ -265,8 +265,8 @@ impl SnapshotFile {
             database,
             size: length - length % SECTOR_BYTES,
             position: Position { index: 0, revision: 0 },
-            has_checksum: cut.is_none() && length % SECTOR_BYTES == CHECKSUM_BYTES,
-            cut: cut.or_else(|| unpack_error.map(|(_, why)| why)),
+            has_checksum: length_error.is_none() && length % SECTOR_BYTES == CHECKSUM_BYTES,
+            length_error: length_error.or_else(|| unpack_error.map(|(_, why)| why)),
             is_behind_text,
             buckets: Arc::default(),
             findings,
@@ -294,8 +294,8 @@ impl SnapshotFile {
     /// Returns the SHA-256 of the database. Fails if the file states another checksum, or isn't
     /// complete.
     pub(crate) fn checksum(&self) -> Result<Digest, FileError> {
-        if let Some(cut) = &self.cut {
-            return Err(damaged(&self.original, cut));
+        if let Some(length_error) = &self.length_error {
+            return Err(damaged(&self.original, length_error));
         }
 
         match self.compare_checksum() {

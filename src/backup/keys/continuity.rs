@@ -64,7 +64,7 @@ fn agrees(earlier: &State, key: &[u8], now: &Version) -> bool {
 
 /// Fills each key that a damaged file has lost with the key's present version. The key then counts
 /// as neither deleted nor created, and an undo leaves the key unchanged.
-pub(super) fn complete(moment: &mut State, live: &Keys) {
+pub(super) fn fill_lost_keys(moment: &mut State, live: &Keys) {
     for (key, now) in live {
         if !moment.loss.is_empty()
             && now.create_revision <= moment.revision

@@ -58,7 +58,7 @@ impl Deletions {
         let filter = filter.clone().resolve(&[&keys]);
         let mut counts: BTreeMap<i64, usize> = BTreeMap::new();
         for (key, revision) in deleted {
-            if keys.get(&key).is_some_and(|last| filter.takes(&key, last)) {
+            if keys.get(&key).is_some_and(|last| filter.selects(&key, last)) {
                 *counts.entry(revision).or_default() += 1;
             }
         }

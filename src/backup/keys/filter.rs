@@ -29,15 +29,15 @@ pub(crate) struct Filter {
 
 impl Filter {
     /// Whether the filter selects a version of a key.
-    pub(crate) fn takes(&self, key: &[u8], version: &Version) -> bool {
+    pub(crate) fn selects(&self, key: &[u8], version: &Version) -> bool {
         let object = version.object.as_deref();
-        self.takes_key(key)
-            && self.takes_plane_of(object)
+        self.selects_key(key)
+            && self.selects_plane_of(object)
             && matches_any(key, object, &self.namespaces, is_in_namespace)
             && matches_any(key, object, &self.kinds, Object::is_called)
     }
 
-    pub(super) fn takes_plane_of(&self, object: Option<&Object>) -> bool {
+    pub(super) fn selects_plane_of(&self, object: Option<&Object>) -> bool {
         let is_named = |plane: &ControlPlane| self.planes.iter().any(|word| plane.is_called(word));
         self.planes.is_empty()
             || object.is_some_and(|object| object.plane.as_ref().is_none_or(is_named))
@@ -54,10 +54,10 @@ impl Filter {
         if self.is_about_objects() { Copies::AsObjects } else { Copies::AsPlainKeys }
     }
 
-    /// Whether [`Self::takes`] may select a key later, once its object is placed and
+    /// Whether [`Self::selects`] may select a key later, once its object is placed and
     /// [`Self::resolve`] has run.
-    pub(crate) fn may_take(&self, key: &[u8], version: &Version) -> bool {
-        if !self.takes_key(key) {
+    pub(crate) fn may_select(&self, key: &[u8], version: &Version) -> bool {
+        if !self.selects_key(key) {
             return false;
         }
         let Some(object) = version.object.as_deref() else { return !self.is_about_objects() };
@@ -73,7 +73,7 @@ impl Filter {
     /// Whether a key must be read to list the selected keys. A condition on objects needs all keys,
     /// such as the CRDs. Any filter needs the keys that show the API servers' prefixes.
     pub(crate) fn needs(&self, key: &[u8]) -> bool {
-        self.is_about_objects() || self.takes_key(key) || shows_prefix(key)
+        self.is_about_objects() || self.selects_key(key) || shows_prefix(key)
     }
 
     /// Returns the prefix of the keys that an undo must read from the cluster. That is the empty
@@ -105,11 +105,11 @@ impl Filter {
     /// Returns the control planes in which the filter selects an object.
     pub(crate) fn find_planes<'k>(&self, states: &[&'k Keys]) -> BTreeSet<&'k ControlPlane> {
         let selected =
-            states.iter().copied().flatten().filter(|(key, version)| self.takes(key, version));
+            states.iter().copied().flatten().filter(|(key, version)| self.selects(key, version));
         selected.filter_map(|(_, version)| version.object.as_ref()?.plane.as_ref()).collect()
     }
 
-    fn takes_key(&self, key: &[u8]) -> bool {
+    fn selects_key(&self, key: &[u8]) -> bool {
         key.starts_with(&self.prefix) && self.key.as_ref().is_none_or(|wanted| wanted == key)
     }
 
@@ -129,7 +129,7 @@ impl Filter {
                 names.iter().any(|known| known == name) && split(&object.name).1.starts_with(group)
             };
             if words.iter().map(|word| split(word)).any(is_meant)
-                && self.takes_plane_of(Some(object))
+                && self.selects_plane_of(Some(object))
             {
                 self.kinds.push(object.name.clone());
             }
@@ -151,7 +151,7 @@ impl Filter {
                 _ => false,
             };
             if !is_unchanged
-                && before.into_iter().chain(after).any(|version| self.takes(key, version))
+                && before.into_iter().chain(after).any(|version| self.selects(key, version))
             {
                 changes.push(ChangedKey { key, before, after });
             }

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use super::continuity::complete;
+use super::continuity::fill_lost_keys;
 use super::filter::Filter;
 use super::live::{Progress, Running, WATCHED_REVISIONS_MAX};
 use super::plan::{Options, RestoredValues, States, UndoBlocker, UndoPlan, choose_values, plan};
@@ -40,10 +40,10 @@ impl Undo<'_> {
         }
 
         match &mut backup.to {
-            Some(to) => complete(to, &live.keys),
+            Some(to) => fill_lost_keys(to, &live.keys),
             None => self.read_history(&mut backup.trail, live.revision).await?,
         }
-        complete(&mut backup.from, &live.keys);
+        fill_lost_keys(&mut backup.from, &live.keys);
 
         self.running.refuse_corrupt().await?;
         Ok(live)

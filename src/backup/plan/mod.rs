@@ -52,7 +52,7 @@ pub(crate) fn plan(catalog: &Catalog, moment: Moment) -> Result<RecoveryPlan<'_>
     let mut timelines = catalog.select(cluster);
     // `backup import` makes a timeline of a single snapshot file, whose age is unknown. Such a
     // timeline counts only if the moment names it, or if the store has no other snapshots.
-    let counts_imports = || cluster.is_some() || catalog.not_imported().is_empty();
+    let counts_imports = || cluster.is_some() || catalog.snapshot_names_except_imports().is_empty();
     timelines.retain(|timeline| !timeline.is_imported() || counts_imports());
     if timelines.is_empty() {
         return plan_druid(catalog, moment);
@@ -150,7 +150,8 @@ pub(crate) fn check_first_use(
 
 /// Returns the newest *foreign* backup: a full snapshot or a delta that belongs to no timeline.
 pub(crate) fn newest_foreign(catalog: &Catalog) -> Option<druid::Snapshot> {
-    let all = catalog.foreign().into_iter().filter_map(|name| druid::Snapshot::parse(&name));
+    let all =
+        catalog.druid_snapshot_names().into_iter().filter_map(|name| druid::Snapshot::parse(&name));
     all.max_by_key(|snapshot| snapshot.taken)
 }
 
@@ -230,7 +231,7 @@ fn check_only_head_is_meant(
         }
         Target::Revision(wanted) => {
             choices.retain(|timeline| {
-                timeline.described().any(|full| full.revision <= wanted)
+                timeline.all_fulls().any(|full| full.revision <= wanted)
                     && wanted <= timeline.highest_revision()
             });
             format!("revision {wanted}")
@@ -307,9 +308,9 @@ pub(crate) fn choose_fulls(timeline: &Timeline, target: Target) -> Result<Vec<Fu
         }
         Target::Before(index) => {
             let index = RaftIndex(index);
-            // A snapshot may already contain the entries up to `at_most`, and a replay can't take
-            // an entry back. So `index` must lie after `at_most`, and at most one past the WAL.
-            let range = |full: &Full| full.at_most + 1..=timeline.reach(full).last + 1;
+            // A snapshot may already contain the entries up to `max_index`, and a replay can't take
+            // an entry back. So `index` must lie after `max_index`, and at most one past the WAL.
+            let range = |full: &Full| full.max_index + 1..=timeline.reach(full).last + 1;
             matching(&|full| range(full).contains(&index)).ok_or_else(|| {
                 let mut ranges: Vec<_> =
                     fulls.iter().map(range).filter(|it| !it.is_empty()).collect();
@@ -334,7 +335,7 @@ fn find_last_entry(timeline: &Timeline) -> Result<RaftIndex, PlanBlocker> {
     }
 
     // A later snapshot with fewer entries means that the cluster may have been rewound.
-    let is_later_with_fewer_entries = |full: &&Full| full.taken > until && full.at_most < last;
+    let is_later_with_fewer_entries = |full: &&Full| full.taken > until && full.max_index < last;
     match timeline.unusable.iter().find(is_later_with_fewer_entries) {
         Some(full) if timeline.is_behind(full) => {
             Err(PlanBlocker::Behind { snapshot: full.snapshot_name(), until, before: last + 1 })
@@ -354,7 +355,7 @@ pub(crate) fn plan_druid(
     }
 
     // Our snapshots count too: after a hand-back, etcd-druid's deltas can follow one of them.
-    let names = catalog.not_imported();
+    let names = catalog.snapshot_names_except_imports();
     // `which` completes the message "STORE has no backup".
     let which = match target {
         _ if names.is_empty() => return Err(no_backup(catalog, String::new())),

@@ -54,7 +54,7 @@ fn keep(names: &mut Vec<Vec<String>>, id: TimelineId) {
 fn planned(names: &[Vec<String>], target: Target, cluster: Option<ClusterId>) -> Planned {
     match plan(&Catalog::of_names(names.concat()), Moment { target, cluster }) {
         Ok(RecoveryPlan::Wal { timeline, fulls }) => {
-            Ok((Some(timeline.id), fulls.iter().map(|full| full.at_least.0).collect()))
+            Ok((Some(timeline.id), fulls.iter().map(|full| full.min_index.0).collect()))
         }
         Ok(RecoveryPlan::Druid(chain)) => Ok((None, vec![chain.full.revision.cast_unsigned()])),
         Err(blocker) => Err(blocker.to_string()),

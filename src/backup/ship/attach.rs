@@ -14,9 +14,9 @@ use tokio_util::sync::CancellationToken;
 
 use super::choice::{Choice, Connection, Previous, Uploader};
 use super::newcomer::{Admission, Newcomer};
-use super::observer::Look;
+use super::observer::Observation;
 use super::proof::TimelineEnd;
-use super::{BETWEEN_FULLS, Link, Session, ShipError, UploadPlace};
+use super::{BETWEEN_FULLS, Session, ShipContext, ShipError, UploadPlace};
 use crate::backup::catalog::Catalog;
 use crate::backup::data_dir::follower::FollowError;
 use crate::backup::data_dir::former_name;
@@ -53,7 +53,7 @@ pub(super) struct UploadStart {
 /// The store's listing and the member's status, with the result of comparing them.
 struct Comparison {
     catalog: Catalog,
-    look: Look,
+    observation: Observation,
     header: Header,
     uploader: Uploader,
     /// The ends of the timelines in `uploader.connections`.
@@ -65,25 +65,25 @@ impl Session {
     /// stopped first.
     pub(super) async fn attach(
         &mut self,
-        link: &Link,
+        context: &ShipContext,
         stop: &CancellationToken,
     ) -> Result<Option<UploadStart>, ShipError> {
-        let chosen = stop.run_until_cancelled(self.choose(link)).await.transpose()?;
+        let chosen = stop.run_until_cancelled(self.choose(context)).await.transpose()?;
         let Some((choice, comparison)) = chosen else { return Ok(None) };
-        let Comparison { catalog, look, header, uploader, ends } = comparison;
+        let Comparison { catalog, observation, header, uploader, ends } = comparison;
         let timeline = choice.timeline();
         let stored = ends.into_iter().find(|(id, _)| *id == timeline).map(|(_, end)| end);
 
         // The end that the upload continues. `None` if it must start with a full snapshot.
         let continued = match (choice, stored) {
             (Choice::Continue(_), stored) => stored,
-            (Choice::Resume(_), stored) if !link.backup.uploads_wal() => stored,
+            (Choice::Resume(_), stored) if !context.backup.uploads_wal() => stored,
             (Choice::Resume(_), stored) => {
                 // A snapshot was just taken for this reason, and the WAL couldn't be continued from
                 // it either. More snapshots would only load the member.
                 if self.resumed_at.is_some_and(|at| at.elapsed() < BETWEEN_FULLS) {
                     let next = stored.map_or(1, |end| end.last.last.0 + 1);
-                    return Err(FollowError::Gap { next, found: look.applied().0 }.into());
+                    return Err(FollowError::Gap { next, found: observation.applied().0 }.into());
                 }
                 tracing::warn!(
                     "the WAL in the store can't be continued, so a full snapshot is due"
@@ -91,7 +91,7 @@ impl Session {
                 None
             }
             (Choice::Begin(_), _) => {
-                self.admit(link, &uploader.find_owners(&catalog), timeline.cluster)?;
+                self.admit(context, &uploader.find_owners(&catalog), timeline.cluster)?;
                 tracing::info!(cluster = %timeline, "begins a timeline");
                 None
             }
@@ -99,25 +99,25 @@ impl Session {
 
         // The notes come first, so that no snapshot is ever listed without its parent.
         for note in uploader.notes(&catalog, timeline, now_in_seconds()) {
-            link.write_note(timeline, note).await?;
+            context.write_note(timeline, note).await?;
         }
 
         let compared = timeline.number.max(catalog.next_timeline(timeline.cluster).number - 1);
         let place = UploadPlace {
             timeline,
-            history_id: look.history_id,
+            history_id: observation.history_id,
             member: uploader.member,
             compared,
         };
         drop(catalog);
 
         let start = if let Some(end) = continued {
-            let was_working = link.backup.state.borrow().is_working;
+            let was_working = context.backup.state.borrow().is_working;
             let is_working =
-                was_working || (end.member == header.member && link.may_be_only_backup().await);
+                was_working || (end.member == header.member && context.may_be_only_backup().await);
             UploadStart { place, header, end, is_working }
         } else {
-            let full = link.take_full(place, stop).await?;
+            let full = context.take_full(place, stop).await?;
             if matches!(choice, Choice::Resume(_)) {
                 self.resumed_at = Some(Instant::now());
             }
@@ -133,22 +133,22 @@ impl Session {
     /// Chooses the member's timeline. A member that has just joined has no proof yet, since its WAL
     /// begins after the timeline's end. So this waits a few times for another member to extend the
     /// timeline.
-    async fn choose(&mut self, link: &Link) -> Result<(Choice, Comparison), ShipError> {
-        let period = link.backup.period;
-        let uploads_wal = link.backup.uploads_wal();
+    async fn choose(&mut self, context: &ShipContext) -> Result<(Choice, Comparison), ShipError> {
+        let period = context.backup.period;
+        let uploads_wal = context.backup.uploads_wal();
         let mut waits_left = if uploads_wal { WAITS_FOR_PART } else { WAITS_FOR_SNAPSHOT };
         loop {
-            let comparison = self.compare(link).await?;
-            let Comparison { catalog, look, uploader, .. } = &comparison;
+            let comparison = self.compare(context).await?;
+            let Comparison { catalog, observation, uploader, .. } = &comparison;
             let choice = uploader.choose(catalog);
-            link.report(catalog, choice.timeline()).await;
+            context.report(catalog, choice.timeline()).await;
 
             // The timeline whose proof is worth waiting for, if any.
             let unproved = match choice {
                 Choice::Continue(_) => return Ok((choice, comparison)),
                 // The key no longer decrypts the timeline, so no other member will extend it
                 // either.
-                Choice::Resume(_) if link.backup.state.borrow().key_error.is_some() => None,
+                Choice::Resume(_) if context.backup.state.borrow().key_error.is_some() => None,
                 Choice::Resume(timeline) => uploads_wal.then_some(timeline),
                 Choice::Begin(_) => {
                     let mut heads = catalog.heads(None).into_iter().map(|head| head.id);
@@ -156,14 +156,14 @@ impl Session {
                 }
             };
             // Without a quorum, the member may only lag behind the timeline.
-            look.confirmed()?;
+            observation.confirmed()?;
             let Some(timeline) = unproved else { return Ok((choice, comparison)) };
             if waits_left == 0 {
                 return Ok((choice, comparison));
             }
 
             if !uploads_wal && !self.has_asked_for_proof {
-                link.write_note(timeline, Note::FullWanted(now_in_seconds())).await?;
+                context.write_note(timeline, Note::FullWanted(now_in_seconds())).await?;
                 self.has_asked_for_proof = true;
             }
             drop(comparison);
@@ -173,18 +173,18 @@ impl Session {
     }
 
     /// Compares the member with each timeline that has the id of its cluster.
-    async fn compare(&self, link: &Link) -> Result<Comparison, ShipError> {
-        let header = link.check_member(&link.observer.fresh().await)?;
+    async fn compare(&self, context: &ShipContext) -> Result<Comparison, ShipError> {
+        let header = context.check_member(&context.observer.fresh().await)?;
         let cluster = ClusterId(header.cluster);
-        let member = link.read_member(MemberId(header.member));
-        link.bookmark_wal().await?;
+        let member = context.read_member(MemberId(header.member));
+        context.bookmark_wal().await?;
 
-        let catalog = Catalog::read(link.store()).await?;
+        let catalog = Catalog::read(context.store()).await?;
         // The member is asked after the listing, so that a member with a quorum has applied every
         // listed entry.
-        let look = link.observer.fresh().await;
-        if link.check_member(&look)? != header {
-            return Err(FollowError::Replaced(look.applied().0).into());
+        let observation = context.observer.fresh().await;
+        if context.check_member(&observation)? != header {
+            return Err(FollowError::Replaced(observation.applied().0).into());
         }
 
         let mut connections = Vec::new();
@@ -194,39 +194,40 @@ impl Session {
                 continue;
             };
             let gap_after = self.gap_after.filter(|(of, _)| *of == id).map(|(_, index)| index);
-            let (connection, end) = link.compare_timeline(timeline, &look, gap_after).await?;
+            let (connection, end) =
+                context.compare_timeline(timeline, &observation, gap_after).await?;
             connections.push((id, connection));
             ends.push((id, end));
         }
 
-        let origin = Origin::read(&link.backup.data, cluster);
-        let set_aside = link.find_set_aside(&catalog, member.etcd);
+        let origin = Origin::read(&context.backup.data, cluster);
+        let set_aside = context.find_set_aside(&catalog, member.etcd);
         // The data directory may have been replaced during the comparison.
-        if link.read_member(member.id) != member {
-            return Err(FollowError::Replaced(look.applied().0).into());
+        if context.read_member(member.id) != member {
+            return Err(FollowError::Replaced(observation.applied().0).into());
         }
 
         let previous = self.place.map(|place| Previous {
             timeline: place.timeline,
-            is_same_data: place.history_id == look.history_id && place.member == member,
+            is_same_data: place.history_id == observation.history_id && place.member == member,
         });
         let uploader = Uploader { cluster, member, origin, set_aside, previous, connections };
-        Ok(Comparison { catalog, look, header, uploader, ends })
+        Ok(Comparison { catalog, observation, header, uploader, ends })
     }
 
     /// Fails while another cluster may still upload to one of the heads in `owners`.
     fn admit(
         &mut self,
-        link: &Link,
+        context: &ShipContext,
         owners: &[&Timeline],
         cluster: ClusterId,
     ) -> Result<(), ShipError> {
         // The other cluster's period is unknown. It is mostly the original of this copy, so assume
         // the same period. If idle, it uploads after one idle period, or a stand-in after 1.5.
-        let idle = idle_period(link.backup.period.unwrap_or(OTHER_UPLOAD_WAIT_MAX));
+        let idle = idle_period(context.backup.period.unwrap_or(OTHER_UPLOAD_WAIT_MAX));
         let silence_max = idle * 3 / 2 + UPLOAD_DELAY_MAX;
 
-        let store = link.store().location().to_string();
+        let store = context.store().location().to_string();
         let (since, newcomer) =
             self.newcomer.get_or_insert_with(|| (Instant::now(), Newcomer::default()));
         match newcomer.admit(owners, Timestamp::now(), since.elapsed(), silence_max) {
@@ -239,12 +240,12 @@ impl Session {
     }
 }
 
-impl Link {
+impl ShipContext {
     /// Checks that endpoint and WAL belong to one member. Returns the header for that member's
     /// parts.
-    fn check_member(&self, look: &Look) -> Result<Header, ShipError> {
-        let etcd = look.status.as_ref().map_err(Clone::clone)?.version.clone();
-        let answer = look.header();
+    fn check_member(&self, observation: &Observation) -> Result<Header, ShipError> {
+        let etcd = observation.status.as_ref().map_err(Clone::clone)?.version.clone();
+        let answer = observation.header();
         if self.backup.uploads_wal() {
             let ids = wal::read_in(&self.backup.wal)
                 .and_then(|ids| ids.ok_or_else(|| WalError::NoFile(self.backup.wal.clone())));

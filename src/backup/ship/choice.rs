@@ -101,7 +101,7 @@ impl Uploader {
         // creation time of 0 is unknown, and doesn't count.
         let created = i128::from(self.member.created);
         timeline.members().next().is_none()
-            && timeline.described().any(|full| (1..full.taken.as_nanosecond()).contains(&created))
+            && timeline.all_fulls().any(|full| (1..full.taken.as_nanosecond()).contains(&created))
     }
 
     fn has_uploaded_same_data_to(&self, id: TimelineId) -> bool {
@@ -164,7 +164,7 @@ impl Uploader {
                 let RestorePlan { snapshot, extent, moment } = plan.as_ref()?;
                 let parent = catalog.find(TimelineId { cluster, number: timeline }.directory())?;
                 // The restore may have used another store, which has a timeline with the same id.
-                if !parent.described().any(|full| full.snapshot_name() == *snapshot) {
+                if !parent.all_fulls().any(|full| full.snapshot_name() == *snapshot) {
                     return None;
                 }
                 // A copy in another Etcd must not replace its original, which may only be

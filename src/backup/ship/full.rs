@@ -3,7 +3,7 @@
 use jiff::Timestamp;
 use tokio_util::sync::CancellationToken;
 
-use super::{LastExpiryError, Link, ShipError, UploadPlace};
+use super::{LastExpiryError, ShipContext, ShipError, UploadPlace};
 use crate::backup::catalog::Catalog;
 use crate::backup::data_dir::follower::FollowError;
 use crate::backup::expiry::delete_expired;
@@ -11,7 +11,7 @@ use crate::backup::object::Full;
 use crate::backup::snapshot;
 use crate::base::util::moment::TimelineId;
 
-impl Link {
+impl ShipContext {
     /// Takes a full snapshot. Leaves no open upload if `stop` is cancelled.
     pub(super) async fn take_full(
         &self,
@@ -21,7 +21,7 @@ impl Link {
         let UploadPlace { timeline, history_id, member, .. } = place;
         let store = self.store();
         let taken = snapshot::upload(&self.backup.endpoint, store, stop).await?;
-        let entry = self.last_request(taken.full.at_least).await;
+        let entry = self.last_request(taken.full.min_index).await;
 
         // The member's data may have been replaced meanwhile. Such a snapshot must not get a
         // description, which would add it to the timeline.
@@ -30,7 +30,7 @@ impl Link {
             && self.confirm_wal().await?
             && self.read_member(member.id) == member;
         if !is_same_history || self.observer.fresh().await.history_id != history_id {
-            return Err(FollowError::Replaced(taken.full.at_least.0).into());
+            return Err(FollowError::Replaced(taken.full.min_index.0).into());
         }
 
         let full = taken.describe(store, timeline.directory(), entry).await?;

@@ -3,8 +3,8 @@
 
 use jiff::Timestamp;
 
-use super::observer::Look;
-use super::{Link, ShipError, Turn, UploadPlace};
+use super::observer::Observation;
+use super::{ShipContext, ShipError, Turn, UploadPlace};
 use crate::backup::note::Note;
 use crate::backup::snapshot::now_in_seconds;
 
@@ -23,20 +23,20 @@ impl Handover {
     /// Asks for a takeover, or follows a request among the timeline's notes.
     pub(super) async fn step(
         &mut self,
-        link: &Link,
+        context: &ShipContext,
         place: UploadPlace,
-        look: &Look,
+        observation: &Observation,
         is_working: bool,
         notes: &[Note],
     ) -> Result<Turn, ShipError> {
-        if look.leads() && is_working {
+        if observation.leads() && is_working {
             self.steps_as_leader = self.steps_as_leader.saturating_add(1);
             // A follower may miss a request. A cluster of one never answers, so the leader asks
             // less and less often.
             if self.steps_as_leader.is_power_of_two() {
-                link.write_note(place.timeline, Note::Leads(now_in_seconds())).await?;
+                context.write_note(place.timeline, Note::Leads(now_in_seconds())).await?;
             }
-            return Ok(Turn::Keep);
+            return Ok(Turn::Continue);
         }
 
         self.steps_as_leader = 0;
@@ -45,11 +45,11 @@ impl Handover {
             _ => None,
         });
         match requests.max() {
-            Some(at) if !look.leads() && !is_working => {
+            Some(at) if !observation.leads() && !is_working => {
                 self.last_followed = at;
                 Ok(Turn::TakeOver)
             }
-            _ => Ok(Turn::Keep),
+            _ => Ok(Turn::Continue),
         }
     }
 }

@@ -3,8 +3,8 @@
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
-use super::observer::Look;
-use super::{Link, ShipError, UploadPlace};
+use super::observer::Observation;
+use super::{ShipContext, ShipError, UploadPlace};
 use crate::backup::index::RaftIndex;
 use crate::backup::note::{Check, Note};
 use crate::backup::snapshot::{self, SnapshotError};
@@ -26,9 +26,9 @@ impl Hashes {
         Self { task: JoinSet::new(), started_at: Instant::now(), revision: 0, waiting: None }
     }
 
-    pub(super) fn begin_if_due(&mut self, link: &Link, look: &Look) {
-        let backup = &link.backup;
-        let revision = look.header().revision;
+    pub(super) fn begin_if_due(&mut self, context: &ShipContext, observation: &Observation) {
+        let backup = &context.backup;
+        let revision = observation.header().revision;
         let is_due = backup.hash_every.is_some_and(|every| self.started_at.elapsed() >= every);
         let is_idle = self.task.is_empty() && self.waiting.is_none();
         if !is_due || !is_idle || revision == self.revision || !backup.uploads_wal() {
@@ -45,13 +45,13 @@ impl Hashes {
     /// Stores a finished hash, once the store's last entry `stored` has reached it.
     pub(super) async fn finish(
         &mut self,
-        link: &Link,
+        context: &ShipContext,
         place: UploadPlace,
         stored: RaftIndex,
     ) -> Result<(), ShipError> {
         // A hash is dropped if the member has changed its history meanwhile, as after a restore.
         match self.task.try_join_next().transpose()? {
-            Some(Ok(check)) if link.observer.fresh().await.history_id == place.history_id => {
+            Some(Ok(check)) if context.observer.fresh().await.history_id == place.history_id => {
                 self.waiting = Some(check);
             }
             Some(Err(error)) => tracing::info!(fault = %error, "the member has given no hash"),
@@ -59,7 +59,7 @@ impl Hashes {
         }
 
         if let Some(check) = self.waiting.take_if(|check| check.index <= stored) {
-            link.write_note(place.timeline, Note::Hash(check)).await?;
+            context.write_note(place.timeline, Note::Hash(check)).await?;
         }
         Ok(())
     }

@@ -256,13 +256,13 @@ impl Session {
 
     async fn back_up(&mut self, backup: Backup, stop: &CancellationToken) -> Result<(), ShipError> {
         self.observer.watch(&backup.endpoint);
-        let link = Link::new(backup, &self.observer);
-        while let Some(start) = self.attach(&link, stop).await? {
-            let store = link.store().location();
+        let context = ShipContext::new(backup, &self.observer);
+        while let Some(start) = self.attach(&context, stop).await? {
+            let store = context.store().location();
             let timeline = start.place.timeline;
             let RaftIndex(from) = start.end.last.last + 1;
             tracing::info!(%store, cluster = %timeline, from, "uploads the log");
-            let has_detached = Upload::new(&link, self, start).follow(stop).await?;
+            let has_detached = Upload::new(&context, self, start).follow(stop).await?;
             if !has_detached {
                 break;
             }
@@ -274,7 +274,7 @@ impl Session {
 
 /// The connections to a member and to a store, with one set of credentials.
 #[derive(Clone)]
-struct Link {
+struct ShipContext {
     backup: Backup,
     /// A position in the member's WAL, set when the WAL is compared with the store and moved along
     /// with the upload. If the WAL no longer has this position, the member's data was replaced.
@@ -284,7 +284,7 @@ struct Link {
     decrypted: Arc<Mutex<HashSet<String>>>,
 }
 
-impl Link {
+impl ShipContext {
     fn new(backup: Backup, observer: &Observer) -> Self {
         let observer = observer.handle();
         Self { backup, bookmark: watch::Sender::default(), observer, decrypted: Arc::default() }
@@ -362,7 +362,7 @@ impl Link {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Turn {
     /// The upload goes on as it is.
-    Keep,
+    Continue,
     /// This member takes the upload over from etcd's leader, which has asked for that.
     TakeOver,
     /// The upload compares the store with the member again.
@@ -376,7 +376,7 @@ enum Turn {
 #[derive(Clone, Copy, Debug)]
 struct UploadPlace {
     timeline: TimelineId,
-    /// See [`observer::Look::history_id`].
+    /// See [`observer::Observation::history_id`].
     history_id: u64,
     member: MemberData,
     /// The highest number among the cluster's timelines at that time. The member wasn't compared

@@ -26,7 +26,7 @@ const MARKS_MAX: usize = 86_400;
 
 /// One observation of the member.
 #[derive(Clone, Debug)]
-pub(super) struct Look {
+pub(super) struct Observation {
     /// When the observer began to ask.
     pub(super) began: Instant,
     pub(super) status: Result<StatusResponse, EtcdError>,
@@ -38,7 +38,7 @@ pub(super) struct Look {
     pub(super) history_id: u64,
 }
 
-impl Look {
+impl Observation {
     pub(super) fn header(&self) -> ResponseHeader {
         self.status.as_ref().ok().and_then(|status| status.header).unwrap_or_default()
     }
@@ -113,7 +113,7 @@ impl Marks {
 #[derive(Clone, Default)]
 pub(super) struct Handle {
     marks: Arc<Mutex<Marks>>,
-    looks: watch::Sender<Option<Look>>,
+    observations: watch::Sender<Option<Observation>>,
     wanted: Arc<Notify>,
 }
 
@@ -156,7 +156,7 @@ impl Handle {
             let quorum = endpoint.confirm_quorum().await;
             let status = endpoint.status().await;
             let time = Timestamp::now().as_millisecond();
-            self.record(Look { began, status, quorum, history_id: 0 }, time);
+            self.record(Observation { began, status, quorum, history_id: 0 }, time);
 
             // Waits for the next second, or for a call of `fresh`.
             let _ = timeout_at(began + EVERY, self.wanted.notified()).await;
@@ -164,40 +164,41 @@ impl Handle {
     }
 
     /// Makes a mark of an observation, and publishes the observation with its real `history_id`.
-    fn record(&self, look: Look, time: i64) {
+    fn record(&self, observation: Observation, time: i64) {
         let mut marks = self.marks();
-        let header = look.header();
-        if look.status.is_ok() {
-            marks.see(header.cluster_id, look.confirmed().ok());
+        let header = observation.header();
+        if observation.status.is_ok() {
+            marks.see(header.cluster_id, observation.confirmed().ok());
         }
-        if let Ok(RaftIndex(index)) = look.confirmed()
-            && look.began.elapsed() <= LATENCY
+        if let Ok(RaftIndex(index)) = observation.confirmed()
+            && observation.began.elapsed() <= LATENCY
         {
             marks.add(Mark { time, index, revision: header.revision });
         }
-        self.looks.send_replace(Some(Look { history_id: marks.history_id, ..look }));
+        self.observations
+            .send_replace(Some(Observation { history_id: marks.history_id, ..observation }));
     }
 
     /// Returns the last observation.
-    pub(super) async fn latest(&self) -> Look {
+    pub(super) async fn latest(&self) -> Observation {
         self.wait_for(|_| true).await
     }
 
     /// Returns an observation that begins after this call.
-    pub(super) async fn fresh(&self) -> Look {
+    pub(super) async fn fresh(&self) -> Observation {
         let now = Instant::now();
         self.wanted.notify_one();
-        self.wait_for(|look| look.began >= now).await
+        self.wait_for(|observation| observation.began >= now).await
     }
 
-    async fn wait_for(&self, is_wanted: impl Fn(&Look) -> bool) -> Look {
-        let mut looks = self.looks.subscribe();
+    async fn wait_for(&self, is_wanted: impl Fn(&Observation) -> bool) -> Observation {
+        let mut observations = self.observations.subscribe();
         loop {
-            if let Some(look) = looks.borrow_and_update().clone().filter(&is_wanted) {
-                return look;
+            if let Some(observation) = observations.borrow_and_update().clone().filter(&is_wanted) {
+                return observation;
             }
             // This handle has a sender, so the channel stays open.
-            let _ = looks.changed().await;
+            let _ = observations.changed().await;
         }
     }
 

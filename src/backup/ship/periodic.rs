@@ -10,9 +10,9 @@ use tokio::time::Instant;
 
 use super::handover::Handover;
 use super::hashes::Hashes;
-use super::observer::Look;
+use super::observer::Observation;
 use super::snapshots::Snapshots;
-use super::{Link, ShipError, Turn, UploadPlace};
+use super::{ShipContext, ShipError, Turn, UploadPlace};
 use crate::backup::catalog::{Catalog, Listing};
 use crate::backup::index::RaftIndex;
 use crate::backup::note::Note;
@@ -40,7 +40,7 @@ pub(super) struct UploadProgress {
 }
 
 pub(super) struct PeriodicWork {
-    link: Link,
+    context: ShipContext,
     place: UploadPlace,
     pub(super) snapshots: Snapshots,
     hashes: Hashes,
@@ -55,14 +55,14 @@ pub(super) struct PeriodicWork {
 
 impl PeriodicWork {
     pub(super) fn new(
-        link: &Link,
+        context: &ShipContext,
         place: UploadPlace,
         last_snapshot_at: Option<Timestamp>,
     ) -> Self {
         Self {
-            link: link.clone(),
+            context: context.clone(),
             place,
-            snapshots: Snapshots::new(link, place, last_snapshot_at),
+            snapshots: Snapshots::new(context, place, last_snapshot_at),
             hashes: Hashes::new(),
             handover: Handover::new(),
             notes_read_at: Instant::now(),
@@ -73,11 +73,15 @@ impl PeriodicWork {
     }
 
     /// Does the work that is due, and returns what the upload must do next. Called once a second.
-    pub(super) async fn run(&mut self, look: &Look, progress: UploadProgress) -> Turn {
-        self.run_jobs(look, progress).await.unwrap_or_else(|error| {
+    pub(super) async fn run(
+        &mut self,
+        observation: &Observation,
+        progress: UploadProgress,
+    ) -> Turn {
+        self.run_jobs(observation, progress).await.unwrap_or_else(|error| {
             tracing::error!(%error, "the store has failed, and is tried again soon");
             self.store_error = Some(error.to_string());
-            Turn::Keep
+            Turn::Continue
         })
     }
 
@@ -86,13 +90,17 @@ impl PeriodicWork {
         self.store_error.clone().or_else(|| self.snapshots.error.clone())
     }
 
-    async fn run_jobs(&mut self, look: &Look, progress: UploadProgress) -> Result<Turn, ShipError> {
+    async fn run_jobs(
+        &mut self,
+        observation: &Observation,
+        progress: UploadProgress,
+    ) -> Result<Turn, ShipError> {
         let UploadProgress { is_working, stored } = progress;
         self.snapshots.read_request(stored).await;
 
-        let mut turn = Turn::Keep;
+        let mut turn = Turn::Continue;
         if self.notes_read_at.elapsed() >= self.notes_period() {
-            let credentials = self.link.backup.credentials.as_ref();
+            let credentials = self.context.backup.credentials.as_ref();
             if !self.snapshots.is_running() && credentials.is_some_and(Mounted::has_changed) {
                 tracing::info!("the credentials for the store have changed");
                 return Ok(Turn::Reconnect);
@@ -105,12 +113,15 @@ impl PeriodicWork {
                 return Ok(Turn::Detach);
             }
             self.snapshots.read_notes(&notes);
-            turn = self.handover.step(&self.link, self.place, look, is_working, &notes).await?;
+            turn = self
+                .handover
+                .step(&self.context, self.place, observation, is_working, &notes)
+                .await?;
         }
 
         self.snapshots.finish().await;
         if self.snapshots.is_running() {
-            self.hashes.finish(&self.link, self.place, stored).await?;
+            self.hashes.finish(&self.context, self.place, stored).await?;
             return Ok(turn);
         }
 
@@ -125,15 +136,15 @@ impl PeriodicWork {
             self.snapshots.begin();
         }
 
-        self.hashes.finish(&self.link, self.place, stored).await?;
+        self.hashes.finish(&self.context, self.place, stored).await?;
         if is_working && !self.snapshots.is_running() {
-            self.hashes.begin_if_due(&self.link, look);
+            self.hashes.begin_if_due(&self.context, observation);
         }
         Ok(turn)
     }
 
     fn notes_period(&self) -> Duration {
-        self.link.backup.period.map_or(NOTES_PERIOD_MAX, |period| {
+        self.context.backup.period.map_or(NOTES_PERIOD_MAX, |period| {
             period.saturating_mul(UPLOADS_PER_NOTES).min(NOTES_PERIOD_MAX)
         })
     }
@@ -141,7 +152,7 @@ impl PeriodicWork {
     fn is_listing_due(&self) -> bool {
         // List more often while other backups are reported: after `backup keep`, a person waits for
         // the warning to clear.
-        let period = if self.link.backup.state.borrow().other_backups.is_some() {
+        let period = if self.context.backup.state.borrow().other_backups.is_some() {
             self.notes_period() + self.listing_delay / NOTES_PER_LISTING
         } else {
             self.notes_period() * NOTES_PER_LISTING + self.listing_delay
@@ -153,28 +164,28 @@ impl PeriodicWork {
     /// compared with the store again.
     async fn list(&mut self, progress: UploadProgress) -> Result<Turn, ShipError> {
         self.listed_at = Instant::now();
-        let catalog = Catalog::read(self.link.store()).await?;
+        let catalog = Catalog::read(self.context.store()).await?;
         let parts: usize = catalog.timelines.iter().map(|timeline| timeline.parts.len()).sum();
         self.listing_delay =
             LISTING_DELAY_PER_PART.saturating_mul(parts.try_into().unwrap_or(u32::MAX));
 
         let UploadPlace { timeline: id, compared, .. } = self.place;
         let timeline = catalog.find(id.directory());
-        self.link.report(&catalog, id).await;
+        self.context.report(&catalog, id).await;
         self.snapshots.read_listing(timeline);
         // This cluster still runs although its timeline is replaced, so the timeline must grow to
         // be a head again. Without uploads of the WAL, that takes a snapshot.
         let is_replaced = timeline.and_then(|own| catalog.replaced_at(own)).is_some();
-        if is_replaced && !self.link.backup.uploads_wal() {
+        if is_replaced && !self.context.backup.uploads_wal() {
             self.snapshots.make_due();
         }
 
         let last = timeline.map_or_default(|timeline| timeline.extent().index);
         let has_lost_parts =
-            progress.is_working && self.link.backup.uploads_wal() && last < progress.stored;
+            progress.is_working && self.context.backup.uploads_wal() && last < progress.stored;
         // Another member of this cluster may have begun a timeline since this member attached.
         let has_new_timeline = catalog.next_timeline(id.cluster).number > compared + 1;
-        Ok(if has_lost_parts || has_new_timeline { Turn::Detach } else { Turn::Keep })
+        Ok(if has_lost_parts || has_new_timeline { Turn::Detach } else { Turn::Continue })
     }
 
     /// Reads the timeline's notes, and reports a verification.
@@ -182,12 +193,12 @@ impl PeriodicWork {
         self.notes_read_at = Instant::now();
         let directory = Note::directory(self.place.timeline.directory());
         let mut listing = Listing::default();
-        self.link.store().visit(&directory, None, |name, size| listing.add(name, size)).await?;
+        self.context.store().visit(&directory, None, |name, size| listing.add(name, size)).await?;
         self.store_error = None;
 
         let timeline = listing.finish(String::new()).timelines.pop();
         let verified = timeline.as_ref().and_then(Timeline::verified);
-        self.link.backup.state.send_if_modified(|state| {
+        self.context.backup.state.send_if_modified(|state| {
             let is_newer = verified > state.verified;
             state.verified = state.verified.max(verified);
             is_newer

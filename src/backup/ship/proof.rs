@@ -11,8 +11,8 @@ use jiff::Timestamp;
 use tokio::task::spawn_blocking;
 
 use super::choice::Connection;
-use super::observer::Look;
-use super::{Link, ShipError};
+use super::observer::Observation;
+use super::{ShipContext, ShipError};
 use crate::backup::base::read_description;
 use crate::backup::catalog::Catalog;
 use crate::backup::cipher::CipherError;
@@ -79,7 +79,7 @@ impl TimelineEnd {
     }
 
     pub(super) fn after(full: &Full) -> Self {
-        let end = Self::after_entry(full.at_least, full.taken);
+        let end = Self::after_entry(full.min_index, full.taken);
         Self { mark: full.mark(), last_snapshot_at: Some(full.taken), ..end }
     }
 
@@ -112,7 +112,7 @@ fn if_readable<T>(read: Result<T, RecoveryError>) -> Result<Option<T>, ShipError
     }
 }
 
-impl Link {
+impl ShipContext {
     /// Sets the bookmark to the end of the member's WAL. A proof from now on stays valid as long as
     /// [`Self::confirm_wal`] finds the bookmark.
     pub(super) async fn bookmark_wal(&self) -> Result<(), ShipError> {
@@ -144,20 +144,20 @@ impl Link {
     pub(super) async fn has_diverged_from(&self, id: TimelineId) -> Result<bool, ShipError> {
         let catalog = Catalog::read(self.store()).await?;
         let Some(timeline) = catalog.find(id.directory()) else { return Ok(false) };
-        let look = self.observer.fresh().await;
-        let (connection, _) = self.compare_timeline(timeline, &look, None).await?;
+        let observation = self.observer.fresh().await;
+        let (connection, _) = self.compare_timeline(timeline, &observation, None).await?;
         Ok(connection == Connection::Diverges)
     }
 
     /// Looks a timeline's last requests up in the member's WAL: that of its newest snapshot, and
     /// that of its last part. Returns the result, and where an upload would continue.
     ///
-    /// `look` must be later than the listing. `gap_after` is an entry after which the member's WAL
-    /// is known to have a gap, so that the upload can't continue there.
+    /// `observation` must be later than the listing. `gap_after` is an entry after which the
+    /// member's WAL is known to have a gap, so that the upload can't continue there.
     pub(super) async fn compare_timeline(
         &self,
         timeline: &Timeline,
-        look: &Look,
+        observation: &Observation,
         gap_after: Option<RaftIndex>,
     ) -> Result<(Connection, TimelineEnd), ShipError> {
         let directory = timeline.directory();
@@ -169,7 +169,7 @@ impl Link {
         };
         let is_restorable = description.is_some() && choose_fulls(timeline, Target::Latest).is_ok();
         let snapshot_proof = match description.and_then(|description| description.entry) {
-            Some(entry) => self.compare(&[entry], look.applied()).await?,
+            Some(entry) => self.compare(&[entry], observation.applied()).await?,
             None => Proof::Unknown,
         };
 
@@ -178,15 +178,16 @@ impl Link {
         let last = parts.last().filter(|last| Some(last.last) != gap_after);
         let tail = if last.is_some() { self.read_tail(directory, &parts).await? } else { None };
         let wal_proof = match &tail {
-            Some(tail) => self.compare(&tail.entries, look.applied()).await?,
+            Some(tail) => self.compare(&tail.entries, observation.applied()).await?,
             None => Proof::Unknown,
         };
 
         // A member with a quorum has every listed entry, unless the cluster was rewound.
-        let is_behind = look.confirmed().is_ok_and(|index| {
-            index < stored || newest.is_some_and(|full| look.header().revision < full.revision)
+        let is_behind = observation.confirmed().is_ok_and(|index| {
+            index < stored
+                || newest.is_some_and(|full| observation.header().revision < full.revision)
         });
-        let is_timeline_end = |full: &&Full| full.at_least == stored && Some(stored) != gap_after;
+        let is_timeline_end = |full: &&Full| full.min_index == stored && Some(stored) != gap_after;
         let unconnected = TimelineEnd::after_entry(stored, Timestamp::UNIX_EPOCH);
         // Any contradiction outranks a match.
         let (connection, mut end) = match (wal_proof, snapshot_proof) {

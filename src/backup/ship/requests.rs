@@ -5,7 +5,7 @@
 use jiff::Timestamp;
 use tokio::time::Instant;
 
-use super::{ERROR_MAX, Link};
+use super::{ERROR_MAX, ShipContext};
 use crate::backup::index::RaftIndex;
 use crate::backup::object::Full;
 use crate::base::member::{SnapshotRequest, TaskResult, format};
@@ -27,8 +27,8 @@ pub(super) struct Requests(Option<Requested>);
 
 impl Requests {
     /// Reads the file with the request. No request is carried out twice.
-    pub(super) async fn read(&mut self, link: &Link) {
-        let Some(file) = &link.backup.requests else { return };
+    pub(super) async fn read(&mut self, context: &ShipContext) {
+        let Some(file) = &context.backup.requests else { return };
         // The file is empty, or not there yet, while nothing is requested.
         let text = std::fs::read_to_string(file).unwrap_or_default();
         let request = format::decode::<SnapshotRequest>(&text).ok();
@@ -38,24 +38,24 @@ impl Requests {
 
         self.0 = None;
         let answered_id =
-            link.backup.state.borrow().requested.as_ref().map(|done| done.request_id.clone());
+            context.backup.state.borrow().requested.as_ref().map(|done| done.request_id.clone());
         let Some(request) = request else { return };
         if answered_id.as_ref() == Some(&request.request_id) {
             return;
         }
 
         let time = Timestamp::now();
-        match link.observer.fresh().await.confirmed() {
+        match context.observer.fresh().await.confirmed() {
             Ok(index) => self.0 = Some(Requested { request, seen: Instant::now(), time, index }),
             Err(error) => {
                 tracing::info!(fault = %error, "the requested snapshot waits for a quorum");
             }
         }
 
-        if self.wants_wal() && !link.backup.uploads_wal() {
+        if self.wants_wal() && !context.backup.uploads_wal() {
             let hint = "only full snapshots are taken: set spec.backup.deltaSnapshotPeriod, or \
                         request a full one";
-            self.answer(link, Err(hint.to_owned()));
+            self.answer(context, Err(hint.to_owned()));
         }
     }
 
@@ -75,29 +75,34 @@ impl Requests {
 
     /// Answers a request for a delta snapshot, if the store's last entry `stored` covers the
     /// request.
-    pub(super) fn answer_delta_request(&mut self, link: &Link, stored: RaftIndex) {
+    pub(super) fn answer_delta_request(&mut self, context: &ShipContext, stored: RaftIndex) {
         if let Some(Requested { time, index, .. }) = self.0
             && self.wants_wal()
             && stored >= index
         {
-            self.answer(link, Ok(format!("the store contains every change until {time:.0}")));
+            self.answer(context, Ok(format!("the store contains every change until {time:.0}")));
         }
     }
 
     /// Answers a request for a full snapshot, unless the snapshot was begun before the request and
     /// so lacks writes.
-    pub(super) fn answer_full_request(&mut self, link: &Link, begun: Option<Instant>, full: &Full) {
+    pub(super) fn answer_full_request(
+        &mut self,
+        context: &ShipContext,
+        begun: Option<Instant>,
+        full: &Full,
+    ) {
         let is_requested = self.0.as_ref().is_some_and(|requested| requested.request.full);
         let needs_later_snapshot = self.wants_full(begun);
         if is_requested && !needs_later_snapshot {
             self.answer(
-                link,
+                context,
                 Ok(format!("{} has revision {}", full.snapshot_name(), full.revision)),
             );
         }
     }
 
-    fn answer(&mut self, link: &Link, result: Result<String, String>) {
+    fn answer(&mut self, context: &ShipContext, result: Result<String, String>) {
         let Some(Requested { request: SnapshotRequest { request_id, full }, .. }) = self.0.take()
         else {
             return;
@@ -108,6 +113,6 @@ impl Requests {
         tracing::info!(occasion = request_id, full, failed, "{message}");
         let kind = if full { "full" } else { "delta" }.to_owned();
         let result = TaskResult { kind, request_id, message, failed, last_entry: None };
-        link.backup.state.send_modify(|state| state.requested = Some(result));
+        context.backup.state.send_modify(|state| state.requested = Some(result));
     }
 }

@@ -12,7 +12,7 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use super::requests::Requests;
-use super::{BETWEEN_FULLS, Link, ShipError, UploadPlace};
+use super::{BETWEEN_FULLS, ShipContext, ShipError, UploadPlace};
 use crate::backup::index::RaftIndex;
 use crate::backup::note::Note;
 use crate::backup::object::Full;
@@ -32,7 +32,7 @@ struct Wanted {
 }
 
 pub(super) struct Snapshots {
-    link: Link,
+    context: ShipContext,
     place: UploadPlace,
     /// When this member began to upload to the timeline.
     attached_at: Timestamp,
@@ -56,12 +56,12 @@ pub(super) struct Snapshots {
 
 impl Snapshots {
     pub(super) fn new(
-        link: &Link,
+        context: &ShipContext,
         place: UploadPlace,
         last_snapshot_at: Option<Timestamp>,
     ) -> Self {
         Self {
-            link: link.clone(),
+            context: context.clone(),
             place,
             attached_at: Timestamp::now(),
             last_snapshot_at,
@@ -78,8 +78,8 @@ impl Snapshots {
 
     /// Reads the controller's request. `stored` is the last entry in the store.
     pub(super) async fn read_request(&mut self, stored: RaftIndex) {
-        self.requests.read(&self.link).await;
-        self.requests.answer_delta_request(&self.link, stored);
+        self.requests.read(&self.context).await;
+        self.requests.answer_delta_request(&self.context, stored);
     }
 
     /// Finds the requests of `backup now` among the timeline's notes.
@@ -144,16 +144,16 @@ impl Snapshots {
         let is_wanted = self.wanted.as_ref().is_some_and(|Wanted { times, seen_at }| {
             times.iter().any(|at| *at >= last) && seen_at.elapsed() >= delay.unsigned_abs()
         });
-        let scheduled = self.link.backup.fulls.after(last).saturating_add(delay);
+        let scheduled = self.context.backup.fulls.after(last).saturating_add(delay);
         is_wanted || scheduled.is_ok_and(|due| Timestamp::now() >= due)
     }
 
     pub(super) fn begin(&mut self) {
-        let link = self.link.clone();
+        let context = self.context.clone();
         let place = self.place;
         let stop = self.stop.clone();
         self.started_at = Some(Instant::now());
-        self.task.spawn(async move { link.take_full(place, &stop).await });
+        self.task.spawn(async move { context.take_full(place, &stop).await });
     }
 
     /// Takes the task's result, if there is one, and answers the requests from before its start.
@@ -169,7 +169,7 @@ impl Snapshots {
         };
 
         let started_at = self.started_at.take();
-        self.requests.answer_full_request(&self.link, started_at, &full);
+        self.requests.answer_full_request(&self.context, started_at, &full);
         self.last_snapshot_at = Some(full.taken);
         self.wal_needed_until = Some(full.taken);
         self.error = None;
@@ -178,7 +178,7 @@ impl Snapshots {
             self.last_answered = wanted.times.iter().copied().max();
             let directory = self.place.timeline.directory();
             let names = wanted.times.iter().map(|at| Note::FullWanted(*at).name(directory));
-            if let Err(error) = self.link.store().delete(names.collect()).await {
+            if let Err(error) = self.context.store().delete(names.collect()).await {
                 tracing::info!(%error, "the request for this snapshot stays in the store");
             }
         }

@@ -13,10 +13,10 @@ use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
 use super::attach::UploadStart;
-use super::observer::{EVERY, Look};
+use super::observer::{EVERY, Observation};
 use super::periodic::{PeriodicWork, UploadProgress};
 use super::proof::{Proof, TimelineEnd};
-use super::{Link, Session, ShipError, Turn, UploadPlace};
+use super::{Session, ShipContext, ShipError, Turn, UploadPlace};
 use crate::backup::data_dir::database;
 use crate::backup::data_dir::follower::{FollowError, Follower};
 use crate::backup::index::RaftIndex;
@@ -66,7 +66,7 @@ enum UploadTime {
 
 /// What one member uploads to one timeline.
 pub(super) struct Upload<'s> {
-    link: &'s Link,
+    context: &'s ShipContext,
     session: &'s mut Session,
     place: UploadPlace,
     header: Header,
@@ -87,14 +87,18 @@ pub(super) struct Upload<'s> {
 }
 
 impl<'s> Upload<'s> {
-    pub(super) fn new(link: &'s Link, session: &'s mut Session, start: UploadStart) -> Self {
+    pub(super) fn new(
+        context: &'s ShipContext,
+        session: &'s mut Session,
+        start: UploadStart,
+    ) -> Self {
         let UploadStart { place, header, end, is_working } = start;
         let TimelineEnd { last, mark, last_snapshot_at, .. } = end;
         let now = Instant::now();
-        link.backup.state.send_modify(|state| state.is_working = is_working);
+        context.backup.state.send_modify(|state| state.is_working = is_working);
         Self {
-            periodic: PeriodicWork::new(link, place, last_snapshot_at),
-            follower: Follower::in_directory(&link.backup.wal, (last.last + 1).0),
+            periodic: PeriodicWork::new(context, place, last_snapshot_at),
+            follower: Follower::in_directory(&context.backup.wal, (last.last + 1).0),
             pending: Pending::new(last.last + 1, is_working, now),
             last_part: last,
             last_part_seen_at: now,
@@ -103,7 +107,7 @@ impl<'s> Upload<'s> {
             // marks within that second are more exact.
             last_mark_time: mark.time - 1000,
             last_progress_at: now,
-            link,
+            context,
             session,
             place,
             header,
@@ -145,12 +149,12 @@ impl<'s> Upload<'s> {
     /// Notes in the store that this backup has ended. A cluster that takes this one's place then
     /// needn't wait to see whether more uploads come.
     async fn note_end(&self) -> Result<(), ShipError> {
-        self.link.write_note(self.place.timeline, Note::Ended(now_in_seconds())).await
+        self.context.write_note(self.place.timeline, Note::Ended(now_in_seconds())).await
     }
 
     /// Uploads until the process is asked to stop, or the credentials have changed.
     async fn run(&mut self, stop: &CancellationToken) -> Result<(), UploadError> {
-        let mut look = self.link.observer.latest().await;
+        let mut observation = self.context.observer.latest().await;
         loop {
             if stop.run_until_cancelled(sleep(EVERY)).await.is_none() {
                 return self.read_the_rest().await;
@@ -158,38 +162,38 @@ impl<'s> Upload<'s> {
 
             // Read only up to the index of the previous observation. etcd 3.4 can apply an entry
             // just before writing it to the WAL, and a second later it is written.
-            let applied = look.applied();
-            look = self.link.observer.latest().await;
-            self.check_history(&look)?;
+            let applied = observation.applied();
+            observation = self.context.observer.latest().await;
+            self.check_history(&observation)?;
             self.read_until(applied, stop).await?;
             // A member that doesn't answer is an error, but only after its WAL has been read.
-            look.status.as_ref().map_err(Clone::clone)?;
+            observation.status.as_ref().map_err(Clone::clone)?;
 
             let is_forced = self.session.store_failed || self.periodic.snapshots.wants_wal();
             self.upload(if is_forced { UploadTime::Now } else { UploadTime::IfDue }).await?;
             let stored = self.pending.first() - 1;
             let progress = UploadProgress { is_working: self.pending.is_working(), stored };
-            match self.periodic.run(&look, progress).await {
-                Turn::Keep => {}
+            match self.periodic.run(&observation, progress).await {
+                Turn::Continue => {}
                 Turn::TakeOver => self.pending.take_over(),
                 Turn::Detach => return Err(UploadError::Detach),
                 Turn::Reconnect => return Ok(()),
             }
 
             if !self.session.store_failed {
-                let quorum = look.quorum.as_ref().err();
+                let quorum = observation.quorum.as_ref().err();
                 let quorum = quorum.map(|error| format!("the member has no quorum: {error}"));
-                self.link.report_error(quorum.or_else(|| self.periodic.error()));
+                self.context.report_error(quorum.or_else(|| self.periodic.error()));
             }
         }
     }
 
     /// Detaches if the member has another history than the timeline: its data was replaced, or it
     /// has a quorum and still lacks entries that the store had before the observation.
-    fn check_history(&self, look: &Look) -> Result<(), UploadError> {
-        let is_behind = look.began > self.last_part_seen_at
-            && look.confirmed().is_ok_and(|index| index < self.last_part.last);
-        if look.history_id != self.place.history_id || is_behind {
+    fn check_history(&self, observation: &Observation) -> Result<(), UploadError> {
+        let is_behind = observation.began > self.last_part_seen_at
+            && observation.confirmed().is_ok_and(|index| index < self.last_part.last);
+        if observation.history_id != self.place.history_id || is_behind {
             Err(UploadError::Detach)
         } else {
             Ok(())
@@ -199,7 +203,7 @@ impl<'s> Upload<'s> {
     /// Reads the last entries before the backup stops. If the member exits together with the
     /// backup, clients can write until that exit, so this keeps reading until then.
     async fn read_the_rest(&mut self) -> Result<(), UploadError> {
-        let backup = &self.link.backup;
+        let backup = &self.context.backup;
         let never_cancelled = CancellationToken::new();
         let deadline = Instant::now() + LAST_ENTRIES_TIMEOUT;
         let mut applied = RaftIndex::default();
@@ -207,9 +211,9 @@ impl<'s> Upload<'s> {
             // Checked before the read, so that one more read follows the member's exit. The WAL
             // itself then says which entries are committed.
             let is_last_read = !backup.ends_with_member || database::is_closed(&backup.data);
-            let look = self.link.observer.fresh().await;
-            self.check_history(&look)?;
-            applied = look.applied().max(applied);
+            let observation = self.context.observer.fresh().await;
+            self.check_history(&observation)?;
+            applied = observation.applied().max(applied);
             sleep(EXIT_POLL_INTERVAL).await;
             self.read_until(applied, &never_cancelled).await?;
 
@@ -231,9 +235,9 @@ impl<'s> Upload<'s> {
         applied: RaftIndex,
         stop: &CancellationToken,
     ) -> Result<(), UploadError> {
-        if !self.link.backup.uploads_wal() {
+        if !self.context.backup.uploads_wal() {
             // No part is ever uploaded: no mark is needed, and no upload would clear the failure.
-            self.link.observer.forget_until(Timestamp::MAX);
+            self.context.observer.forget_until(Timestamp::MAX);
             self.session.store_failed = false;
             return Ok(());
         }
@@ -258,25 +262,27 @@ impl<'s> Upload<'s> {
     async fn read_entries(&mut self, applied: RaftIndex) -> Result<Vec<Entry>, UploadError> {
         // The read runs in its own thread, since a disk may be slow. The follower moves there, and
         // leaves a placeholder.
-        let mut follower =
-            std::mem::replace(&mut self.follower, Follower::in_directory(&self.link.backup.wal, 0));
+        let mut follower = std::mem::replace(
+            &mut self.follower,
+            Follower::in_directory(&self.context.backup.wal, 0),
+        );
         let reading = spawn_blocking(move || (follower.entries(applied.0, PART), follower));
         let (entries, follower) = reading.await?;
         self.follower = follower;
 
         // The follower notices a replaced WAL only from its second read on, so check the bookmark.
-        if !self.link.confirm_wal().await? {
+        if !self.context.confirm_wal().await? {
             return Err(UploadError::Detach);
         }
 
         match entries {
             Ok(entries) => {
-                self.link.bookmark.send_replace(self.follower.bookmark());
+                self.context.bookmark.send_replace(self.follower.bookmark());
                 Ok(entries)
             }
             Err(error @ FollowError::Gap { .. }) => Err(self.detach_at_gap(&error)),
             Err(FollowError::Replaced(_)) => {
-                self.link.observer.start_over();
+                self.context.observer.start_over();
                 Err(UploadError::Detach)
             }
             Err(error) => Err(error.into()),
@@ -296,7 +302,8 @@ impl<'s> Upload<'s> {
         let has_entries = entries.peek().is_some();
         let now = Instant::now();
         let next = RaftIndex(self.follower.next());
-        for mark in self.link.observer.marks_after(self.place.history_id, self.last_mark_time, next)
+        for mark in
+            self.context.observer.marks_after(self.place.history_id, self.last_mark_time, next)
         {
             let before = std::iter::from_fn(|| entries.next_if(|entry| entry.index <= mark.index));
             self.pending.add(before.collect(), Some(mark), now);
@@ -325,7 +332,7 @@ impl<'s> Upload<'s> {
 
     /// Uploads what is pending, except what another member has uploaded meanwhile.
     async fn upload(&mut self, when: UploadTime) -> Result<(), UploadError> {
-        let Some(period) = self.link.backup.period else { return Ok(()) };
+        let Some(period) = self.context.backup.period else { return Ok(()) };
 
         while self.is_due(when, period) {
             let next_stored = self.skip_what_is_stored().await?;
@@ -353,7 +360,7 @@ impl<'s> Upload<'s> {
     /// Uploads the pending entries before the entry `next_stored`, as one part.
     async fn upload_before(&mut self, next_stored: RaftIndex) -> Result<(), UploadError> {
         self.check_parts_of_others().await?;
-        let store = self.link.store();
+        let store = self.context.store();
         let timeline = self.place.timeline;
         let marks = self.pending.records_before(next_stored).filter_map(Record::mark);
         let (earlier, later): (Vec<Mark>, Vec<Mark>) =
@@ -370,7 +377,7 @@ impl<'s> Upload<'s> {
         for gap in find_unmarked(&marks) {
             tracing::warn!(from = %gap.from, until = %gap.until, "this time has no marks: after \
                 its first two seconds, it can be recovered only by index");
-            self.link.write_note(timeline, Note::Unmarked(gap)).await?;
+            self.context.write_note(timeline, Note::Unmarked(gap)).await?;
             recoverable_from = Some(next_second(gap.until));
         }
 
@@ -391,7 +398,7 @@ impl<'s> Upload<'s> {
     async fn skip_what_is_stored(&mut self) -> Result<RaftIndex, UploadError> {
         let directory = self.place.timeline.directory();
         let last = self.last_part.name(directory);
-        let found = self.link.store().list_after(&Part::directory(directory), &last).await?;
+        let found = self.context.store().list_after(&Part::directory(directory), &last).await?;
         let parts = found.into_iter().filter_map(|listed| match listed.object {
             Object::Part(_, part) => Some(part),
             _ => None,
@@ -423,9 +430,9 @@ impl<'s> Upload<'s> {
     async fn check_parts_of_others(&mut self) -> Result<(), UploadError> {
         let Some(&last) = self.unchecked_parts.last() else { return Ok(()) };
         let tail =
-            self.link.read_tail(self.place.timeline.directory(), &self.unchecked_parts).await?;
+            self.context.read_tail(self.place.timeline.directory(), &self.unchecked_parts).await?;
         let tail = tail.ok_or(UploadError::Detach)?;
-        if self.link.compare(&tail.entries, self.last_read()).await? != Proof::Same {
+        if self.context.compare(&tail.entries, self.last_read()).await? != Proof::Same {
             return Err(UploadError::Detach);
         }
 
@@ -441,9 +448,9 @@ impl<'s> Upload<'s> {
         self.last_part_seen_at = Instant::now();
         self.session.store_failed = false;
         self.periodic.snapshots.note_stored_wal(part.until);
-        self.link.observer.forget_until(part.until);
+        self.context.observer.forget_until(part.until);
 
-        self.link.backup.state.send_modify(|state| {
+        self.context.backup.state.send_modify(|state| {
             state.until = state.until.max(Some(part.until));
             state.from = state.from.max(recoverable_from.map(|from| from.min(part.until)));
             state.is_working = self.pending.is_working();

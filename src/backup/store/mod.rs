@@ -466,7 +466,7 @@ mod tests {
 
     use super::upload::CHUNK;
     use super::*;
-    use crate::backup::note::OWN;
+    use crate::backup::note::TIMELINES;
     use crate::base::text::testing::saved_by_powershell;
 
     #[test]
@@ -577,7 +577,7 @@ mod tests {
         let mut location: Location = directory.path().to_str().unwrap().parse().unwrap();
         location.prefix = "etcd/main".to_owned();
         let store = Store::open(location.clone(), &Credentials::default()).unwrap();
-        assert_eq!(store.list_after(OWN, "").await.unwrap(), []);
+        assert_eq!(store.list_after(TIMELINES, "").await.unwrap(), []);
 
         let name = "warden/7/log/0000000000000001-0000000000000009-1766224020500.gz";
         store.create(name, Bytes::from_static(b"first")).await.unwrap();
@@ -590,7 +590,7 @@ mod tests {
         let other = Store::open(other, &Credentials::default()).unwrap();
         other.create(name, Bytes::new()).await.unwrap();
 
-        let listed = store.list_after(OWN, "").await.unwrap();
+        let listed = store.list_after(TIMELINES, "").await.unwrap();
         assert_eq!(listed, [Listed { object: Object::parse(name).unwrap(), size: 5 }]);
         for (after, found) in
             [("warden/7/log/", 1), ("warden/7/log/0000000000000000", 1), ("warden/7/log/1", 0)]
@@ -600,8 +600,8 @@ mod tests {
         }
 
         store.delete(vec![name.to_owned(), name.to_owned()]).await.unwrap();
-        assert_eq!(store.list_after(OWN, "").await.unwrap(), []);
-        assert_eq!(other.list_after(OWN, "").await.unwrap().len(), 1);
+        assert_eq!(store.list_after(TIMELINES, "").await.unwrap(), []);
+        assert_eq!(other.list_after(TIMELINES, "").await.unwrap().len(), 1);
     }
 
     #[tokio::test]

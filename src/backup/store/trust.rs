@@ -100,7 +100,7 @@ mod tests {
     use super::super::mock::credentials_with;
     use super::super::{Location, Store};
     use super::*;
-    use crate::backup::note::OWN;
+    use crate::backup::note::TIMELINES;
     use crate::base::text::causes;
 
     fn authority(host: &str) -> (CertificateParams, KeyPair) {
@@ -146,7 +146,7 @@ mod tests {
         let credentials = credentials_with(&[("trustedCaCert", trusted)]);
         let connector = Connector::from_credentials(&credentials, without_proxy).unwrap().unwrap();
         let store = Store::open_with(location, &credentials, connector).unwrap();
-        let listed = store.list_after(OWN, "").await;
+        let listed = store.list_after(TIMELINES, "").await;
         task.abort();
         listed.err().map(|error| causes(&error))
     }
@@ -178,7 +178,11 @@ mod tests {
             let credentials = credentials_with(&[("trustedCaCert", &pem)]);
             let location = Location { endpoint: Some(endpoint), .."s3://b".parse().unwrap() };
             // The parent only awaits the request, and answers nothing.
-            Store::open(location, &credentials).unwrap().list_after(OWN, "").await.unwrap_err();
+            Store::open(location, &credentials)
+                .unwrap()
+                .list_after(TIMELINES, "")
+                .await
+                .unwrap_err();
             return;
         }
 

@@ -91,7 +91,7 @@ impl Target {
     }
 
     /// Returns the error for a response that makes no sense.
-    pub(crate) fn odd(self, message: impl Into<Cow<'static, str>>) -> CallError {
+    pub(crate) fn unexpected_answer(self, message: impl Into<Cow<'static, str>>) -> CallError {
         CallError { target: self, cause: CallErrorKind::UnexpectedAnswer(message.into()) }
     }
 
@@ -266,7 +266,7 @@ pub(crate) fn watch_failed(
         }
         watcher::Error::WatchError(status) => target("watch").failed(kube::Error::Api(status)),
         watcher::Error::NoResourceVersion => {
-            target("list").odd("the API server's answer has no resource version")
+            target("list").unexpected_answer("the API server's answer has no resource version")
         }
     }
 }

@@ -15,7 +15,7 @@ use super::call::describe;
 use super::causes;
 use super::kubeconfig::{self, ConnectError, Settings};
 use super::oidc;
-use crate::base::util::crypto::with_any_version;
+use crate::base::util::crypto::with_any_x509_version;
 
 /// Where the kubelet mounts the service account token.
 const TOKEN_PATH: &str = "/var/run/secrets/kubernetes.io/serviceaccount/token";
@@ -86,7 +86,7 @@ impl Cluster {
         let namespace = config.default_namespace.clone();
         let address = config.cluster_url.to_string();
         // This also accepts a client certificate of X.509 version 1, as kubectl does.
-        let builder = with_any_version(|| ClientBuilder::try_from(config.clone()))
+        let builder = with_any_x509_version(|| ClientBuilder::try_from(config.clone()))
             .map_err(|error| ConnectError::Client(describe(&error)))?;
 
         // kube doesn't get a kubeconfig's `tokenFile`, so a layer adds that token to each request.

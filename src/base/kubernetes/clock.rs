@@ -30,7 +30,9 @@ pub(crate) async fn api_server_time(client: &Client) -> Result<SystemTime, CallE
 
     let date = headers.get(DATE).and_then(|date| parse_date(date.as_bytes()));
     let date = date.ok_or_else(|| {
-        target.odd("the answer has no valid header Date: let the API server's proxy pass it on")
+        target.unexpected_answer(
+            "the answer has no valid header Date: let the API server's proxy pass it on",
+        )
     })?;
 
     let own = SystemTime::now();

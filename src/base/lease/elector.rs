@@ -50,7 +50,7 @@ impl Metrics {
 
     /// Registers the metrics for the controller's Lease, next to the metrics for the certificates'
     /// Lease.
-    pub fn register_for_loop(&self, registry: &mut Registry) {
+    pub fn register_for_controller(&self, registry: &mut Registry) {
         self.register_as(registry, "etcd_warden_controller", "the controller's lease");
     }
 

@@ -499,7 +499,7 @@ impl Report {
     /// Returns the member's number of starts and its committed index, which later reveal a
     /// rolled-back volume. Returns `None` if the volume is unreadable, or holds another member's
     /// data. Also returns `None` for a removed id, which must not replace the member's present id.
-    pub fn seen(&self) -> Option<SeenStarts> {
+    pub fn seen_starts(&self) -> Option<SeenStarts> {
         let is_unlisted = !self.members.is_empty()
             && self.members.iter().all(|listed| Some(listed.id) != self.id);
         let has_foreign_data =
@@ -670,15 +670,15 @@ mod tests {
         let member = MemberId(7);
         let volume = Volume::Data { member, cluster: ClusterId(9), starts: 2 };
         let mut report = Report { id: Some(member), volume, ..report() };
-        assert_eq!(report.seen(), Some(SeenStarts { member, starts: 2, committed: 0 }));
+        assert_eq!(report.seen_starts(), Some(SeenStarts { member, starts: 2, committed: 0 }));
 
         let listed =
             |id| Listed { id, name: "main-0".to_owned(), learner: false, unhealthy: false };
         report.members = vec![listed(MemberId(8))];
-        assert_eq!(report.seen(), None);
+        assert_eq!(report.seen_starts(), None);
 
         report.members.push(listed(member));
-        assert!(report.seen().is_some());
+        assert!(report.seen_starts().is_some());
     }
 
     #[test]

@@ -206,7 +206,7 @@ pub enum Task {
 impl Task {
     /// Whether the task reports a `Comparison` in the report's `stamp`, for as long as the pod has
     /// the request. `Compare` doesn't: it has a `TaskResult`.
-    pub(crate) const fn is_comparison(&self) -> bool {
+    pub(crate) const fn reports_in_stamp(&self) -> bool {
         matches!(self, Self::CompareMembers | Self::HashMembers)
     }
 

@@ -15,10 +15,10 @@ use crate::base::member::id::MemberId;
 use crate::base::member::restored_data::RestoredData;
 
 /// An agent writes its report at least this often.
-pub(crate) const RENEWED: SignedDuration = SignedDuration::from_mins(5);
-/// The age at which a report no longer counts. It exceeds [`RENEWED`], since an agent whose etcd
-/// keeps crashing may renew the report a minute late.
-pub(crate) const VALID: SignedDuration = SignedDuration::from_secs(390);
+pub(crate) const REPORT_RENEW_INTERVAL: SignedDuration = SignedDuration::from_mins(5);
+/// The age at which a report no longer counts. It exceeds [`REPORT_RENEW_INTERVAL`], since an agent
+/// whose etcd keeps crashing may renew the report a minute late.
+pub(crate) const REPORT_LIFETIME: SignedDuration = SignedDuration::from_secs(390);
 
 /// The part `stamp` of a report. Its JSON is one flat object. Agents of 0.2.0 and earlier write no
 /// stamp.
@@ -159,22 +159,23 @@ pub(crate) struct VoterProbe {
 
 impl VoterProbe {
     /// How often an agent reports the probe again while all voters stay silent.
-    const RENEWED: SignedDuration = SignedDuration::from_secs(20);
-    /// For how long a probe proves that the voters are silent. The margin over `RENEWED` is for a
-    /// slow report, and for the node's clock.
-    const VALID: SignedDuration = SignedDuration::from_mins(1);
+    const RENEW_INTERVAL: SignedDuration = SignedDuration::from_secs(20);
+    /// For how long a probe proves that the voters are silent. The margin over `RENEW_INTERVAL` is
+    /// for a slow report, and for the node's clock.
+    const LIFETIME: SignedDuration = SignedDuration::from_mins(1);
 
     /// Whether this result has to be reported in place of an earlier one.
     pub(crate) fn supersedes(&self, earlier: &Self, now: Timestamp) -> bool {
         let differs_apart_from_time = Self { at: self.at.clone(), ..earlier.clone() } != *self;
         let is_silence = self.answering.is_empty() && !self.silent.is_empty();
-        differs_apart_from_time || (is_silence && !earlier.is_younger(Self::RENEWED, now))
+        differs_apart_from_time || (is_silence && !earlier.is_younger(Self::RENEW_INTERVAL, now))
     }
 
     /// Whether the probe proves that no voter of another owner answers: all were silent a moment
     /// ago, or there is no such voter.
     pub(crate) fn proves_silence(&self, now: Timestamp) -> bool {
-        self.answering.is_empty() && (self.silent.is_empty() || self.is_younger(Self::VALID, now))
+        self.answering.is_empty()
+            && (self.silent.is_empty() || self.is_younger(Self::LIFETIME, now))
     }
 
     fn is_younger(&self, age: SignedDuration, now: Timestamp) -> bool {

@@ -82,8 +82,7 @@ enum Original {
 pub(crate) struct Quote<'p> {
     /// The whole text of the manifest, or `None` if it was too long to keep.
     pub(crate) text: Option<&'p str>,
-    /// Whether the quote has quotation marks.
-    pub(crate) has_marks: bool,
+    pub(crate) has_quotation_marks: bool,
     /// See [`Phrase::if_removed`].
     pub(crate) substitute: Option<&'p str>,
 }
@@ -91,7 +90,7 @@ pub(crate) struct Quote<'p> {
 impl Quote<'_> {
     /// Escapes and shortens `text`, and puts it in quotation marks if this quote has them.
     pub(crate) fn show(self, text: &str) -> String {
-        if self.has_marks { quoted(text) } else { escaped(&shortened(text, VALUE_MAX)) }
+        if self.has_quotation_marks { quoted(text) } else { escaped(&shortened(text, VALUE_MAX)) }
     }
 }
 
@@ -204,7 +203,8 @@ impl Phrase {
                 Original::TooLong => None,
             };
 
-            let quote = Quote { text, has_marks: *has_marks, substitute: substitute.as_deref() };
+            let quote =
+                Quote { text, has_quotation_marks: *has_marks, substitute: substitute.as_deref() };
             if let Some(words) = replace(quote) {
                 let text = replaced.get_or_insert_with(|| self.text.to_string());
                 text.replace_range(range.clone(), &words);
@@ -255,7 +255,8 @@ impl Phrase {
 
     fn quoting(text: &str, style: QuoteStyle) -> Self {
         let has_marks = style == QuoteStyle::Quoted;
-        let shown = Quote { text: None, has_marks, substitute: None }.show(text);
+        let shown =
+            Quote { text: None, has_quotation_marks: has_marks, substitute: None }.show(text);
         let quotation_mark_bytes = usize::from(has_marks);
         let inner = quotation_mark_bytes..shown.len() - quotation_mark_bytes;
         let original = if shown.get(inner) == Some(text) {

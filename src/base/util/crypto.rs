@@ -49,7 +49,9 @@ pub(crate) fn is_unsupported_certificate(error: &impl Error) -> bool {
 
 /// Calls `configure`, which builds a TLS client. If rustls rejects the form of the client's own
 /// certificate, such as its X.509 version, calls it again with the public key hidden.
-pub(crate) fn with_any_version<T, E: Error>(configure: impl Fn() -> Result<T, E>) -> Result<T, E> {
+pub(crate) fn with_any_x509_version<T, E: Error>(
+    configure: impl Fn() -> Result<T, E>,
+) -> Result<T, E> {
     match configure() {
         Err(error) if is_unsupported_certificate(&error) => {
             HIDES_PUBLIC_KEYS.set(true);

@@ -87,7 +87,7 @@ pub(super) fn run(args: &Args) -> Result<(), CommandError> {
 
     reader.finish();
     reader.check_is_log()?;
-    reader.warn_of_nothing();
+    reader.warn_if_none_selected();
     Ok(())
 }
 

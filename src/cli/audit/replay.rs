@@ -113,7 +113,7 @@ pub(super) fn run(args: &Args) -> Result<(), CommandError> {
     }
 
     reader.check_has_records()?;
-    reader.warn_of_nothing();
+    reader.warn_if_none_selected();
     if counts.now_accepted + counts.now_rejected > 0 {
         Err(CommandError::Reported(1))
     } else {

@@ -68,7 +68,7 @@ pub(super) fn run(args: &Args) -> Result<(), CommandError> {
         summarize(&mut reader, &args.selection, |recorded| newest.add(recorded, identity))?;
     reader.check_is_log()?;
     reader.check_result(summary.records)?;
-    reader.warn_of_nothing();
+    reader.warn_if_none_selected();
 
     let command = format!(
         "etcd-warden audit list {} {}",

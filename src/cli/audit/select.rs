@@ -12,7 +12,7 @@ use crate::admin::audit::query::{Filter, Pattern, Selector};
 use crate::cli::CommandError;
 use crate::cli::ids::TextParser;
 use crate::cli::values;
-use crate::lint::{OWN, find, without_brackets};
+use crate::lint::{LINT_RULES, find, without_brackets};
 use crate::rules::{RULES, WARNINGS};
 use crate::webhook::audit::Decision;
 
@@ -229,17 +229,17 @@ fn whole_and_parts(user: &str) -> Vec<&str> {
 /// Returns the warnings that a pattern selects. A pattern that matches a rule selects only rules:
 /// `*` means any rule that was broken.
 fn select_warnings(pattern: &Pattern) -> Vec<&'static str> {
-    if RULES.iter().any(|rule| pattern.takes(rule.id)) {
+    if RULES.iter().any(|rule| pattern.matches(rule.id)) {
         return Vec::new();
     }
-    WARNINGS.iter().map(|warning| warning.id).filter(|id| pattern.takes(id)).collect()
+    WARNINGS.iter().map(|warning| warning.id).filter(|id| pattern.matches(id)).collect()
 }
 
 /// Explains why no record of this release can have a rule. Returns `None` for a rule that records
 /// can have.
 fn explain_unknown_rule(rule: &str) -> Option<String> {
     let id = without_brackets(rule);
-    let is_only_in_lint = OWN.iter().any(|own| own.id == id);
+    let is_only_in_lint = LINT_RULES.iter().any(|own| own.id == id);
     if is_only_in_lint {
         return Some(format!("{id} is said by lint alone, of files: no record has it"));
     }

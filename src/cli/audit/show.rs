@@ -7,7 +7,8 @@ use anstyle::{AnsiColor, Style};
 use clap::ValueEnum;
 
 use crate::admin::audit::query::{
-    Entry, Evidence, ExplainedViolation, Filter, Follow, Found, Newest, Recorded, Selector,
+    Entry, Evidence, ExplainedViolation, Filter, Follow, Newest, Recorded, RecordedViolation,
+    Selector,
 };
 use crate::base::telemetry;
 use crate::base::text::{counted, escaped, in_shell, quoted, wrapped};
@@ -227,7 +228,7 @@ fn locate_violation(
 }
 
 /// Formats a violation as kubectl does: the message ends with the rule's id.
-fn sentence(Found { field, message, .. }: &Found) -> String {
+fn sentence(RecordedViolation { field, message, .. }: &RecordedViolation) -> String {
     format!("{}: {}", escaped(field), escaped(message))
 }
 

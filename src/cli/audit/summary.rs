@@ -64,10 +64,10 @@ enum Output {
 pub(super) fn run(args: &Args) -> Result<(), CommandError> {
     let mut reader = args.logs.open(args.selection.selector()?, Follow::No)?;
     let summary = summarize(&mut reader, &args.selection, drop)?;
-    let document = summary.told(reader.finish());
+    let document = summary.to_json(reader.finish());
     reader.check_is_log()?;
     reader.check_result(summary.records)?;
-    reader.warn_of_nothing();
+    reader.warn_if_none_selected();
 
     let text = match args.output {
         Output::Text => format_summary(&summary, args.top, terminal_width()),
@@ -88,7 +88,7 @@ pub(super) fn summarize(
 ) -> Result<Summary, CommandError> {
     let decisions = selection.decisions(&FINAL);
     reader.selector.add_crd_rejections(&decisions);
-    let mut summary = Summary::of(&decisions);
+    let mut summary = Summary::for_decisions(&decisions);
 
     while let Some(recorded) = reader.next_record()? {
         if recorded.entry.is_crd_rejection() {

@@ -124,7 +124,7 @@ pub(super) fn announce(file: &SnapshotFile, loss: &Loss) {
         ));
     }
 
-    if let Some(wrong_length) = &file.cut {
+    if let Some(wrong_length) = &file.length_error {
         let cost = if file.loss().is_empty() {
             ". That has cost no key, but no checksum shows other damage"
         } else {

@@ -67,7 +67,7 @@ pub(super) async fn import(args: Args) -> Result<(), CommandError> {
     // The output ends with the command that restores the snapshot: `restore` if the user has named
     // an Etcd, and `backup restore` if the user has named the store itself.
     let (command, arguments) = match &args.store.store {
-        StoreName::Of(name) => {
+        StoreName::EtcdName(name) => {
             let namespace =
                 args.store.cluster.namespace().map(|name| vec!["-n".to_owned(), name.to_owned()]);
             (
@@ -76,7 +76,7 @@ pub(super) async fn import(args: Args) -> Result<(), CommandError> {
                     .concat(),
             )
         }
-        StoreName::At(location) => (
+        StoreName::Location(location) => (
             "backup restore",
             [vec![location.to_string(), "DIRECTORY".to_owned()], args.store.access.flags()]
                 .concat(),

@@ -57,7 +57,7 @@ async fn check_store(args: &Args, report: &mut MonitorReport) -> Result<(), Comm
     // Check that the encryption key decrypts each timeline. A monitoring job that names the store
     // by its URL may have no key and no permission to read objects, and then only gets a warning.
     // If an Etcd is named, its own Secret is used, which must work for the head.
-    let needs_key = matches!(args.store.store, StoreName::Of(_));
+    let needs_key = matches!(args.store.store, StoreName::EtcdName(_));
     let head = planned.as_ref().ok().and_then(|(head, _)| *head);
     let mut head_error = None;
     for timeline in &mut catalog.timelines {

@@ -32,7 +32,7 @@ use super::progress::{end_progress, show_progress};
 use super::values::time;
 use super::which::ClusterAccess;
 use super::{CommandError, failed, run_until_done};
-use crate::admin::remote::Named;
+use crate::admin::remote::RemoteEtcd;
 use crate::backup::cipher::Keys;
 use crate::backup::data_dir::search::locate;
 use crate::backup::data_dir::snapshot::is_recognized;
@@ -143,9 +143,9 @@ struct StoreArgs {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum StoreName {
     /// The name of the Etcd whose backups are in the store.
-    Of(String),
+    EtcdName(String),
     /// The store's URL or path.
-    At(Location),
+    Location(Location),
 }
 
 impl FromStr for StoreName {
@@ -157,7 +157,7 @@ impl FromStr for StoreName {
         } else if text.contains('/') || text.starts_with('.') || text.is_empty() {
             text.parse().map(Self::At)
         } else {
-            Ok(Self::Of(text.to_owned()))
+            Ok(Self::EtcdName(text.to_owned()))
         }
     }
 }
@@ -180,18 +180,18 @@ pub(super) struct StoreAccess {
 
 impl StoreArgs {
     fn may_be_etcd(&self) -> bool {
-        matches!(&self.store, StoreName::Of(name) if is_rfc1123_label(name))
+        matches!(&self.store, StoreName::EtcdName(name) if is_rfc1123_label(name))
     }
 
     /// Returns the snapshot file or the database, if the argument names one.
     fn file(&self) -> Option<PathBuf> {
         match &self.store {
-            StoreName::At(Location { provider: Provider::Directory, container, .. }) => {
+            StoreName::Location(Location { provider: Provider::Directory, container, .. }) => {
                 locate(container.as_ref())
             }
-            StoreName::At(_) => None,
+            StoreName::Location(_) => None,
             // The working directory may have any file with the name of an Etcd.
-            StoreName::Of(name) => {
+            StoreName::EtcdName(name) => {
                 let file = locate(name.as_ref())?;
                 let is_meant = !self.may_be_etcd()
                     || (self.cluster.namespace().is_none() && is_recognized(name.as_ref()));
@@ -204,7 +204,7 @@ impl StoreArgs {
     /// directory is a store.
     fn files(&self) -> Vec<PathBuf> {
         match &self.store {
-            StoreName::At(Location { provider: Provider::Directory, container, .. }) => {
+            StoreName::Location(Location { provider: Provider::Directory, container, .. }) => {
                 source::search_files(container.as_ref())
             }
             _ => Vec::new(),
@@ -224,10 +224,11 @@ impl StoreArgs {
     }
 
     /// Reads the Etcd that the argument names. A failure mentions a file of that name.
-    async fn find_etcd(&self, name: &str) -> Result<(Named, Etcd), CommandError> {
-        let named = self.cluster.connect(name).await.map_err(|error| add_path_hint(error, name))?;
-        let etcd = named.etcd().await.map_err(|error| add_path_hint(error.into(), name))?;
-        Ok((named, etcd))
+    async fn find_etcd(&self, name: &str) -> Result<(RemoteEtcd, Etcd), CommandError> {
+        let remote =
+            self.cluster.connect(name).await.map_err(|error| add_path_hint(error, name))?;
+        let etcd = remote.etcd().await.map_err(|error| add_path_hint(error.into(), name))?;
+        Ok((remote, etcd))
     }
 
     async fn open(&self) -> Result<Store, CommandError> {
@@ -242,8 +243,8 @@ impl StoreArgs {
         }
 
         let name = match &self.store {
-            StoreName::At(location) => return self.access.open(location).map_err(failed),
-            StoreName::Of(name) => name,
+            StoreName::Location(location) => return self.access.open(location).map_err(failed),
+            StoreName::EtcdName(name) => name,
         };
         if self.access.endpoint_url.is_some() {
             return Err(CommandError::Usage(format!(
@@ -260,8 +261,8 @@ impl StoreArgs {
         }
 
         let keys = self.access.read_keys().map_err(failed)?;
-        let (named, etcd) = self.find_etcd(name).await?;
-        named.store_with_keys(&etcd, keys).await?.ok_or_else(|| {
+        let (remote, etcd) = self.find_etcd(name).await?;
+        remote.store_with_keys(&etcd, keys).await?.ok_or_else(|| {
             let message = format!(
                 "{name} is backed up to a directory of its nodes, which this machine can't see: \
                  run the command on a node, with that directory as the store"
@@ -339,9 +340,9 @@ mod tests {
 
     #[test]
     fn name_without_a_slash_is_an_etcd() {
-        assert_eq!("main".parse(), Ok(StoreName::Of("main".to_owned())));
+        assert_eq!("main".parse(), Ok(StoreName::EtcdName("main".to_owned())));
         for text in ["./main", "/mnt/backups", "s3://backups/main", "."] {
-            assert_eq!(text.parse(), Ok(StoreName::At(text.parse().unwrap())), "{text}");
+            assert_eq!(text.parse(), Ok(StoreName::Location(text.parse().unwrap())), "{text}");
         }
         assert_eq!("".parse::<StoreName>(), Err(LocationError));
     }

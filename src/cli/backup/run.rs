@@ -13,7 +13,7 @@ use zeroize::Zeroizing;
 use super::{ETCD, StoreAccess, failed};
 use crate::backup::data_dir::wal;
 use crate::backup::listing::list_while_without_data;
-use crate::backup::note::OWN;
+use crate::backup::note::TIMELINES;
 use crate::backup::report::{self, OwnPod};
 use crate::backup::retention::{Fulls, Retention};
 use crate::backup::ship::{Backup, EtcdName, FullsDue, Session, ShipError, State};
@@ -381,7 +381,7 @@ impl Args {
 /// Fails if the store rejects the bucket or the credentials. A store that is down may come back.
 async fn check_store(store: &Store) -> Result<(), CommandError> {
     // List a directory that doesn't exist: that tests the access, and is quick in any store.
-    match timeout(STORE_TIMEOUT, store.list_after(&format!("{OWN}/none"), "")).await {
+    match timeout(STORE_TIMEOUT, store.list_after(&format!("{TIMELINES}/none"), "")).await {
         Ok(Err(error)) if error.is_rejection() => Err(failed(error)),
         _ => Ok(()),
     }

@@ -63,7 +63,7 @@ pub(super) async fn salvage(args: Args) -> Result<(), CommandError> {
     must_be_new(&args.file)?;
 
     let files = args.wal.member_files(&source);
-    if files.contain(parent(&args.file)) {
+    if files.has_directory(parent(&args.file)) {
         return Err(CommandError::Usage(format!(
             "{} is among the member's own files: give a file elsewhere",
             args.file.display()
@@ -122,7 +122,9 @@ pub(super) async fn salvage(args: Args) -> Result<(), CommandError> {
         (Ok(_), Some(source_base)) if !std::ptr::eq(source_base, rescued.base) => {
             warn_of_unused(source_base);
         }
-        (Ok(file), _) if files.wal.is_none() && !file.has_checksum && file.cut.is_none() => {
+        (Ok(file), _)
+            if files.wal.is_none() && !file.has_checksum && file.length_error.is_none() =>
+        {
             warn(&format!(
                 "{} has no checksum, so wrong bytes in it don't show. If its member's WAL is left, \
                  add --wal-dir",

@@ -8,7 +8,7 @@ use futures_util::future::join_all;
 
 use super::recover::{move_snapshot, must_be_new, unwritten};
 use super::{failed, warn};
-use crate::admin::remote::Named;
+use crate::admin::remote::RemoteEtcd;
 use crate::admin::remote::tunnel::{Tunnel, as_root};
 use crate::backup::data_dir::snapshot::SnapshotFile;
 use crate::backup::scratch::{Scratch, parent};
@@ -46,9 +46,9 @@ pub(super) async fn save(Args { name, file, member, cluster }: Args) -> Result<(
     must_be_new(&file)?;
     let scratch = Scratch::create(parent(&file)).map_err(failed)?;
 
-    let named = cluster.connect(&name).await?;
+    let remote = cluster.connect(&name).await?;
     let (snapshot, member) =
-        fetch((&cluster, &named, &named.etcd().await?), member.as_deref(), &scratch).await?;
+        fetch((&cluster, &remote, &remote.etcd().await?), member.as_deref(), &scratch).await?;
     // This fails if the download is incomplete or damaged.
     snapshot.checksum().map_err(failed)?;
     move_snapshot(&snapshot.database, &file)?;
@@ -65,18 +65,18 @@ pub(super) async fn save(Args { name, file, member, cluster }: Args) -> Result<(
 /// Downloads the snapshot of a member, by default of the member with the highest applied index.
 /// Also returns the member's name.
 pub(super) async fn fetch(
-    (cluster, named, etcd): (&ClusterAccess, &Named, &Etcd),
+    (cluster, remote, etcd): (&ClusterAccess, &RemoteEtcd, &Etcd),
     member: Option<&str>,
     scratch: &Scratch,
 ) -> Result<(SnapshotFile, String), CommandError> {
     // Without `member`, this only fails for a hibernated Etcd, and all members are asked.
     let requested = etcdctl::ordinal(etcd, member)?;
-    let clients = as_root(named, etcd).await?;
+    let clients = as_root(remote, etcd).await?;
 
     let ordinals = (0..etcdctl::count_members(etcd))
         .filter(|ordinal| member.is_none() || *ordinal == requested);
     let answers = join_all(ordinals.map(async |ordinal| {
-        let tunnel = Tunnel::open(cluster.kubectl(), named, etcd, ordinal, &clients)
+        let tunnel = Tunnel::open(cluster.kubectl(), remote, etcd, ordinal, &clients)
             .await
             .map_err(|error| error.to_string())?;
         let name = etcd.member(ordinal);
@@ -99,7 +99,7 @@ pub(super) async fn fetch(
     else {
         return Err(CommandError::Failed(format!(
             "{errors}. For the next step, see etcd-warden status {} -n {}",
-            named.name, named.namespace
+            remote.name, remote.namespace
         )));
     };
 

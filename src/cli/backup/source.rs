@@ -14,7 +14,7 @@ use crate::backup::data_dir::consistency::Replay;
 use crate::backup::data_dir::search::{locate, locate_lost, search};
 use crate::backup::data_dir::snapshot::{Changes as _, SnapshotFile};
 use crate::backup::error::RecoveryError;
-use crate::backup::note::OWN;
+use crate::backup::note::TIMELINES;
 use crate::backup::object::SNAPSHOTS;
 use crate::backup::prepared::Prepared;
 use crate::backup::scratch::Scratch;
@@ -70,7 +70,7 @@ impl KeysSource {
 
     /// Returns the argument if it is the name of an Etcd.
     pub(super) fn etcd(&self) -> Option<&str> {
-        let StoreName::Of(name) = &self.store.store else { return None };
+        let StoreName::EtcdName(name) = &self.store.store else { return None };
         let is_file_name = Path::new(name).extension().is_some();
         (self.store.file().is_none() && !is_file_name).then_some(name)
     }
@@ -96,14 +96,16 @@ impl KeysSource {
                 open(&file)
             }
             // A local path that is neither such a file nor a directory.
-            StoreName::Of(path)
-            | StoreName::At(Location { provider: Provider::Directory, container: path, .. })
-                if self.etcd().is_none() && !Path::new(path).is_dir() =>
-            {
+            StoreName::EtcdName(path)
+            | StoreName::Location(Location {
+                provider: Provider::Directory,
+                container: path,
+                ..
+            }) if self.etcd().is_none() && !Path::new(path).is_dir() => {
                 Err(CommandError::Failed(describe_missing(path.as_ref())))
             }
             // A data directory that has lost its database. The error then has advice for that.
-            StoreName::At(Location { provider: Provider::Directory, container, .. })
+            StoreName::Location(Location { provider: Provider::Directory, container, .. })
                 if locate_lost(container.as_ref()).is_some() =>
             {
                 open(container.as_ref())
@@ -187,7 +189,7 @@ pub(super) fn open_file(
 
 /// Returns the snapshots and databases in a directory, unless the directory has a store.
 pub(super) fn search_files(directory: &Path) -> Vec<PathBuf> {
-    let store_directories = [OWN, SNAPSHOTS];
+    let store_directories = [TIMELINES, SNAPSHOTS];
     search(directory, &store_directories)
 }
 

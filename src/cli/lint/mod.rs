@@ -5,7 +5,7 @@ mod output;
 use super::cluster::AllowanceArgs;
 use super::ids::IdParser;
 use super::output::ColorArgs;
-use super::rules::{EmptyFlagError, LevelArgs, given, names_nothing};
+use super::rules::{EmptyFlagError, LevelArgs, names_nothing, non_blank_items};
 use super::{CommandError, usage};
 use crate::etcd::is_rfc1123_label;
 use crate::lint::batch::{BatchResult, Before, validate};
@@ -203,7 +203,7 @@ fn build_linter(args: &Args) -> Result<Lint, CommandError> {
     }
 
     let settings = Settings {
-        allowed_images: given(args.allowed_images.clone()),
+        allowed_images: non_blank_items(args.allowed_images.clone()),
         // `Some` turns the rules for etcd-warden's controller on. The name can be empty, since no
         // user sends a manifest.
         controller_user: args.with_controller.then(String::new),

@@ -7,7 +7,7 @@ use crate::base::text::escaped;
 use crate::cli::CommandError;
 use crate::cli::which::EtcdArgs;
 use crate::controller::Etcd;
-use crate::controller::operation::{awaits_effect, check_cancellable};
+use crate::controller::operation::{check_cancellable, is_commit_uncertain};
 use crate::etcd::Operation;
 use crate::etcd::operation::OpState;
 
@@ -19,7 +19,7 @@ fn too_late(title: &str, why: &dyn std::fmt::Display) -> CommandError {
 fn check_in_time(operation: &Operation, wait: &WaitArgs) -> Result<(), String> {
     // A member's removal that has begun may yet have no effect, and the controller then cancels
     // after all. With `--no-wait`, the command can't learn that, and counts it as too late.
-    if awaits_effect(operation) && !wait.no_wait {
+    if is_commit_uncertain(operation) && !wait.no_wait {
         return Ok(());
     }
     check_cancellable(operation).map_err(|why| why.to_string())
@@ -30,14 +30,14 @@ pub(super) async fn cancel(
     which: Option<&str>,
     wait: &WaitArgs,
 ) -> Result<(), CommandError> {
-    let named = etcd_args.connect().await?;
-    let (etcd, unrecorded_tasks) = with_all_operations(&named).await?;
+    let remote = etcd_args.connect().await?;
+    let (etcd, unrecorded_tasks) = with_all_operations(&remote).await?;
     if !unrecorded_tasks.is_empty() {
         return Err(CommandError::Failed(escaped(&format!(
             "no controller has taken a request yet: to take it back, run \
              kubectl delete etcdopstasks {} -n {}",
             unrecorded_tasks.into_iter().map(|task| task.name).collect::<Vec<_>>().join(" "),
-            named.namespace
+            remote.namespace
         ))));
     }
 
@@ -45,18 +45,18 @@ pub(super) async fn cancel(
     let title = escaped(&operation.title());
     check_in_time(operation, wait).map_err(|why| too_late(&title, &why))?;
 
-    withdraw_request(&named, operation).await?.map_err(|why| too_late(&title, &why))?;
+    withdraw_request(&remote, operation).await?.map_err(|why| too_late(&title, &why))?;
     if wait.no_wait {
         wait.say(&format!("the request for {title} is taken back\n"))?;
         return wait.conclude(
-            &named,
+            &remote,
             operation.task.as_deref(),
             &operation.state,
             &operation.message,
         );
     }
 
-    if awaits_effect(operation) {
+    if is_commit_uncertain(operation) {
         wait.say(
             "waiting to see whether the member has left already; this can take two minutes\n",
         )?;
@@ -72,10 +72,10 @@ pub(super) async fn cancel(
             ))
         })
     };
-    match watch(&named, &etcd, |other| other.id == operation.id, check_active, None, wait).await? {
+    match watch(&remote, &etcd, |other| other.id == operation.id, check_active, None, wait).await? {
         (OpState::Cancelled, message) => {
             wait.say(&format!("{title} is cancelled\n"))?;
-            wait.conclude(&named, operation.task.as_deref(), OpState::Cancelled.name(), &message)
+            wait.conclude(&remote, operation.task.as_deref(), OpState::Cancelled.name(), &message)
         }
         (state, message) => {
             Err(too_late(&title, &format!("it has ended first, as {}: {message}", state.name())))

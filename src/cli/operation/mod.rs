@@ -18,7 +18,7 @@ use super::format::Output;
 use super::values::{duration, image};
 use super::which::EtcdArgs;
 use super::{CommandError, run_until_done};
-use crate::admin::remote::Named;
+use crate::admin::remote::RemoteEtcd;
 use crate::admin::remote::operations::WriteMode;
 use crate::base::member::ClusterId;
 use crate::controller::Etcd;
@@ -229,10 +229,10 @@ pub(super) struct Common {
 }
 
 impl Common {
-    async fn connect(&self) -> Result<(Named, Etcd), CommandError> {
-        let named = self.etcd.connect().await?;
-        let etcd = named.etcd().await?;
-        Ok((named, etcd))
+    async fn connect(&self) -> Result<(RemoteEtcd, Etcd), CommandError> {
+        let remote = self.etcd.connect().await?;
+        let etcd = remote.etcd().await?;
+        Ok((remote, etcd))
     }
 
     const fn write_mode(&self) -> WriteMode {
@@ -306,14 +306,14 @@ pub(super) fn run(command: Command) -> Result<(), CommandError> {
     };
 
     run_until_done(async {
-        let (named, etcd) = common.connect().await?;
-        submit::submit(&named, &etcd, &common, &OpRequest::new(kind, parameters)).await
+        let (remote, etcd) = common.connect().await?;
+        submit::submit(&remote, &etcd, &common, &OpRequest::new(kind, parameters)).await
     })
 }
 
 /// Runs `replace-member --delete-volume`, which asks before the member's PVC is deleted.
 async fn replace_member_and_volume(flags: &Confirmed, member: &str) -> Result<(), CommandError> {
-    let (named, etcd) = flags.common.connect().await?;
+    let (remote, etcd) = flags.common.connect().await?;
     // Set `newVolume` too: an earlier CRD drops `deleteVolume`, and the operation then waits for a
     // person to delete the PVC.
     let request = OpRequest::new(
@@ -353,5 +353,5 @@ async fn replace_member_and_volume(flags: &Confirmed, member: &str) -> Result<()
         wrong_member_hint.unwrap_or_default(),
         etcd.namespace
     );
-    submit::submit_confirmed(&named, &etcd, flags, &request, &warning).await
+    submit::submit_confirmed(&remote, &etcd, flags, &request, &warning).await
 }

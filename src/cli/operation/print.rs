@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use serde_json::json;
 
 use super::WaitArgs;
-use crate::admin::remote::Named;
+use crate::admin::remote::RemoteEtcd;
 use crate::base::telemetry;
 use crate::base::text::escaped;
 use crate::cli::CommandError;
@@ -33,14 +33,14 @@ impl WaitArgs {
     /// Prints the result as JSON or YAML. Prints nothing for text output.
     pub(super) fn conclude(
         &self,
-        named: &Named,
+        remote: &RemoteEtcd,
         task: Option<&str>,
         state: &str,
         message: &str,
     ) -> Result<(), CommandError> {
         let result = json!({
-            "namespace": named.namespace,
-            "name": named.name,
+            "namespace": remote.namespace,
+            "name": remote.name,
             "task": task,
             "state": state,
             "message": message

@@ -6,7 +6,7 @@ use serde_json::json;
 use super::Confirmed;
 use super::submit::{admit, check_rivals};
 use super::succession::{STOPS, request, with_member};
-use crate::admin::remote::Named;
+use crate::admin::remote::RemoteEtcd;
 use crate::backup::plan::choose_fulls;
 use crate::backup::prepared::{Prepared, Source};
 use crate::backup::timeline::Timeline;
@@ -33,7 +33,7 @@ pub(crate) struct Args {
 }
 
 pub(super) async fn restore(args: Args) -> Result<(), CommandError> {
-    let (named, etcd) = args.confirmed.common.connect().await?;
+    let (remote, etcd) = args.confirmed.common.connect().await?;
     let moment = args.moment.moment()?;
     // Fail before the store is read if this Etcd can't be restored at all. `Latest` is a
     // placeholder, since an index or a revision is valid only with its cluster, which may not be
@@ -41,7 +41,7 @@ pub(super) async fn restore(args: Args) -> Result<(), CommandError> {
     let placeholder = Moment { target: Wanted::Latest, ..moment };
     admit(&etcd, &args.request(&placeholder.to_string()))?;
 
-    let prepared = if args.unchecked { None } else { check_backup(&named, &etcd, moment).await? };
+    let prepared = if args.unchecked { None } else { check_backup(&remote, &etcd, moment).await? };
     let timeline = prepared.as_ref().and_then(Prepared::timeline);
     // A restored cluster has its own indices and revisions, so the number alone would soon mean
     // another moment.
@@ -55,7 +55,7 @@ pub(super) async fn restore(args: Args) -> Result<(), CommandError> {
 
     let pinned = prepared.as_ref().and_then(|prepared| pin(moment.target, &prepared.source));
     let restore = args.request(&pinned.unwrap_or_else(|| moment.to_string()));
-    check_rivals(&named, &restore).await?;
+    check_rivals(&remote, &restore).await?;
 
     let until = timeline.and_then(Timeline::newest);
     let newest = until.map_or_default(|until| format!(" (that timeline reaches {until:.0})"));
@@ -64,12 +64,12 @@ pub(super) async fn restore(args: Args) -> Result<(), CommandError> {
     let warning = format!(
         "Etcd {}/{} goes back to {}{newest}.\n- What was written later is not in the new cluster.\n\
          {STOPS}{}",
-        named.namespace,
-        named.name,
+        remote.namespace,
+        remote.name,
         describe_moment(moment),
         prepared.as_ref().map_or_else(|| caveat.to_owned(), describe_plan)
     );
-    request(&named, &etcd, &args.confirmed, &restore, &warning).await
+    request(&remote, &etcd, &args.confirmed, &restore, &warning).await
 }
 
 impl Args {
@@ -94,11 +94,11 @@ fn pin(target: Wanted, source: &Source) -> Option<String> {
 /// Checks that the store of an Etcd has the backup. Returns the plan, or `None` if the store is a
 /// directory on the nodes.
 async fn check_backup(
-    named: &Named,
+    remote: &RemoteEtcd,
     etcd: &Etcd,
     moment: Moment,
 ) -> Result<Option<Prepared>, CommandError> {
-    let Some(store) = named.store(etcd).await? else { return Ok(None) };
+    let Some(store) = remote.store(etcd).await? else { return Ok(None) };
     let checked = async {
         let prepared = Prepared::read(&store, moment).await?;
         prepared.check_revision(&store).await.map(|()| prepared)
@@ -147,7 +147,7 @@ mod tests {
     /// Returns the names of a snapshot at one of the entries 5 to 7, and of these parts of the WAL.
     fn backups(cluster: ClusterId, parts: &[(u64, u64)]) -> Vec<String> {
         let taken = Timestamp::from_second(100).unwrap();
-        let full = Full { at_least: RaftIndex(5), at_most: RaftIndex(7), revision: 3, taken };
+        let full = Full { min_index: RaftIndex(5), max_index: RaftIndex(7), revision: 3, taken };
         let until = Timestamp::from_second(200).unwrap();
         let parts = parts.iter().map(|&(first, last)| {
             Part { first: RaftIndex(first), last: RaftIndex(last), until }.name(cluster)

@@ -4,7 +4,7 @@
 use super::print::DRY_RUN;
 use super::watch::watch;
 use super::{Common, Confirmed};
-use crate::admin::remote::Named;
+use crate::admin::remote::RemoteEtcd;
 use crate::admin::remote::operations::{
     Earlier, Submitted, WriteMode, annotate, create_task, earlier_request,
 };
@@ -43,8 +43,11 @@ pub(super) fn admit(etcd: &Etcd, request: &OpRequest) -> Result<String, CommandE
 
 /// Fails if there is a rival: another `restore`, `recover` or `revert` that is already requested.
 /// `submit` checks this too, but only after the person has read and confirmed the plan.
-pub(super) async fn check_rivals(named: &Named, request: &OpRequest) -> Result<(), CommandError> {
-    match earlier_request(named, request).await? {
+pub(super) async fn check_rivals(
+    remote: &RemoteEtcd,
+    request: &OpRequest,
+) -> Result<(), CommandError> {
+    match earlier_request(remote, request).await? {
         Some(Earlier::Rival(why)) => Err(CommandError::Failed(escaped(&why))),
         Some(Earlier::Operation(_) | Earlier::Task(_)) | None => Ok(()),
     }
@@ -52,11 +55,11 @@ pub(super) async fn check_rivals(named: &Named, request: &OpRequest) -> Result<(
 
 /// Runs the controller's checks for a dry run, whose request never reaches the controller.
 async fn check_preflight(
-    named: &Named,
+    remote: &RemoteEtcd,
     etcd: &Etcd,
     request: &OpRequest,
 ) -> Result<(), CommandError> {
-    match find_blocker(&named.cluster.client, etcd, request).await {
+    match find_blocker(&remote.cluster.client, etcd, request).await {
         Ok(None) => Ok(()),
         Ok(Some(error)) => Err(CommandError::Failed(escaped(&error.message))),
         Err(CollectError::Call(error)) if error.is_forbidden() => {
@@ -70,16 +73,16 @@ async fn check_preflight(
 }
 
 async fn store_request(
-    named: &Named,
+    remote: &RemoteEtcd,
     request: &OpRequest,
     mode: WriteMode,
 ) -> Result<Submitted, CommandError> {
-    match create_task(named, request, mode).await {
+    match create_task(remote, request, mode).await {
         Ok(task) => Ok(Submitted::Task(Box::new(task))),
         // Fall back to an annotation if the task will never be accepted: the user may have no
         // permission for tasks, and etcd-druid's CRD for tasks only knows snapshots.
         Err(error) if error.is_final() => match annotation_of(&request.kind) {
-            Some(annotation) => Ok(annotate(named, request, annotation, mode).await?),
+            Some(annotation) => Ok(annotate(remote, request, annotation, mode).await?),
             None if error.is_not_found() => {
                 let remedy = "apply manifests/crd/etcdopstasks.yaml of this release";
                 Err(CommandError::Failed(format!("{}: {remedy}", escaped(&error.to_person()))))
@@ -92,7 +95,7 @@ async fn store_request(
 
 /// Prints a warning, asks, and requests the operation.
 pub(super) async fn submit_confirmed(
-    named: &Named,
+    remote: &RemoteEtcd,
     etcd: &Etcd,
     flags: &Confirmed,
     request: &OpRequest,
@@ -100,17 +103,17 @@ pub(super) async fn submit_confirmed(
 ) -> Result<(), CommandError> {
     admit(etcd, request)?;
     // A dry run shows whether the API server would accept the request.
-    store_request(named, request, WriteMode::DryRun).await?;
+    store_request(remote, request, WriteMode::DryRun).await?;
     flags.common.wait.say(warning)?;
 
     if !flags.yes && !flags.common.dry_run {
         if flags.common.wait.output != Output::Text {
             return Err(usage("--output json and yaml can't ask: add --dry-run or --yes"));
         }
-        confirm(&named.name)?;
-        check_same_cluster(etcd, &named.etcd().await?)?;
+        confirm(&remote.name)?;
+        check_same_cluster(etcd, &remote.etcd().await?)?;
     }
-    submit(named, etcd, &flags.common, request).await
+    submit(remote, etcd, &flags.common, request).await
 }
 
 /// Fails if the plan that a person has confirmed was for an Etcd or a cluster that is gone by now.
@@ -130,7 +133,7 @@ fn check_same_cluster(shown: &Etcd, present: &Etcd) -> Result<(), CommandError> 
 /// Requests an operation, and follows it to its end unless the flags say otherwise. If an equal
 /// request is found, as after an interrupted command, follows that request instead.
 pub(super) async fn submit(
-    named: &Named,
+    remote: &RemoteEtcd,
     etcd: &Etcd,
     common: &Common,
     request: &OpRequest,
@@ -138,18 +141,18 @@ pub(super) async fn submit(
     let effect = admit(etcd, request)?;
     let wait = &common.wait;
 
-    let submitted = match earlier_request(named, request).await? {
+    let submitted = match earlier_request(remote, request).await? {
         Some(Earlier::Rival(why)) => return Err(CommandError::Failed(escaped(&why))),
         Some(Earlier::Operation(first)) => {
             let title = escaped(&first.title());
             wait.say(&format!("{title} is under way already, and isn't requested again\n"))?;
             if common.dry_run || wait.no_wait {
-                return wait.conclude(named, first.task.as_deref(), &first.state, &first.message);
+                return wait.conclude(remote, first.task.as_deref(), &first.state, &first.message);
             }
 
             let is_first = |operation: &Operation| operation.id == first.id;
-            let ended = watch(named, etcd, is_first, |_| Ok(()), None, wait).await?;
-            return conclude_ended(named, wait, &title, first.task.as_deref(), ended);
+            let ended = watch(remote, etcd, is_first, |_| Ok(()), None, wait).await?;
+            return conclude_ended(remote, wait, &title, first.task.as_deref(), ended);
         }
         Some(Earlier::Task(task)) => {
             let first = Submitted::Task(task);
@@ -157,11 +160,11 @@ pub(super) async fn submit(
             first
         }
         None => {
-            let submitted = store_request(named, request, common.write_mode()).await?;
+            let submitted = store_request(remote, request, common.write_mode()).await?;
             if common.dry_run {
-                check_preflight(named, etcd, request).await?;
+                check_preflight(remote, etcd, request).await?;
                 wait.say(&describe_dry_run(etcd, request, &effect))?;
-                return wait.conclude(named, None, DRY_RUN, &effect);
+                return wait.conclude(remote, None, DRY_RUN, &effect);
             }
 
             wait.say(&format!("{submitted}: {}\n", escaped(&effect)))?;
@@ -170,23 +173,23 @@ pub(super) async fn submit(
     };
 
     if common.dry_run || wait.no_wait {
-        return wait.conclude(named, submitted.task(), OpState::Pending.name(), &effect);
+        return wait.conclude(remote, submitted.task(), OpState::Pending.name(), &effect);
     }
 
     let is_submitted = |operation: &Operation| submitted.is(operation);
-    let ended = watch(named, etcd, is_submitted, |_| Ok(()), Some(&submitted), wait).await?;
-    conclude_ended(named, wait, &submitted.to_string(), submitted.task(), ended)
+    let ended = watch(remote, etcd, is_submitted, |_| Ok(()), Some(&submitted), wait).await?;
+    conclude_ended(remote, wait, &submitted.to_string(), submitted.task(), ended)
 }
 
 /// Prints the result of an operation that has ended. Fails unless the operation has succeeded.
 fn conclude_ended(
-    named: &Named,
+    remote: &RemoteEtcd,
     wait: &super::WaitArgs,
     title: &str,
     task: Option<&str>,
     (state, message): (OpState, String),
 ) -> Result<(), CommandError> {
-    wait.conclude(named, task, state.name(), &message)?;
+    wait.conclude(remote, task, state.name(), &message)?;
     if state == OpState::Succeeded {
         Ok(())
     } else {

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use super::Confirmed;
 use super::submit::{admit, check_rivals, submit_confirmed};
-use crate::admin::remote::Named;
+use crate::admin::remote::RemoteEtcd;
 use crate::backup::prepared::Prepared;
 use crate::base::member::{ClusterId, MEMBER_REPORT, Report, Volume};
 use crate::base::text::escaped;
@@ -36,7 +36,7 @@ pub(super) fn with_member(mut parameters: Value, member: Option<&str>) -> Value 
 
 /// Requests the operation after a confirmation, and prints how to revert the operation.
 pub(super) async fn request(
-    named: &Named,
+    remote: &RemoteEtcd,
     etcd: &Etcd,
     flags: &Confirmed,
     request: &OpRequest,
@@ -54,14 +54,14 @@ pub(super) async fn request(
         )]));
     }
 
-    submit_confirmed(named, etcd, flags, request, warning).await?;
+    submit_confirmed(remote, etcd, flags, request, warning).await?;
     if flags.common.dry_run || flags.common.wait.no_wait {
         return Ok(());
     }
 
-    let mut status = named.etcd().await?.status;
+    let mut status = remote.etcd().await?.status;
     let Some(former) = status.former_clusters.pop() else { return Ok(()) };
-    let arguments = format!("{} {} -n {}", named.name, escaped(&former.id), named.namespace);
+    let arguments = format!("{} {} -n {}", remote.name, escaped(&former.id), remote.namespace);
 
     // Without `--from`, `revert` compares the members' copies. After `recover`, too few members
     // have the former data for that, so name the member of the recovery's last result.
@@ -88,21 +88,21 @@ pub(super) async fn recover(
     from: Option<&str>,
     lost_voters: &[String],
 ) -> Result<(), CommandError> {
-    let (named, etcd) = flags.common.connect().await?;
+    let (remote, etcd) = flags.common.connect().await?;
     let parameters = if lost_voters.is_empty() { json!({}) } else { json!({"lost": lost_voters}) };
     let recovery = OpRequest::new("recover", with_member(parameters, from));
-    check_rivals(&named, &recovery).await?;
+    check_rivals(&remote, &recovery).await?;
     admit(&etcd, &recovery)?;
 
     let mut lines =
-        vec![format!("Etcd {}/{} has no quorum. This is left:", named.namespace, named.name)];
+        vec![format!("Etcd {}/{} has no quorum. This is left:", remote.namespace, remote.name)];
     let mut unreachable_nodes = BTreeSet::new();
     let mut may_have_data = false;
 
     let pods = etcd.spec.replicas.max(etcd.pods_of_known_members());
     for ordinal in 0..pods {
         let member = etcd.member(ordinal);
-        let pod = named.pod(&etcd.pod_name(ordinal)).await?;
+        let pod = remote.pod(&etcd.pod_name(ordinal)).await?;
         let unreachable_node = pod.as_ref().and_then(|pod| lost_node(pod, jiff::Timestamp::now()));
         let report =
             pod.as_ref().and_then(|pod| Report::read(pod.annotations().get(MEMBER_REPORT)?).ok());
@@ -136,7 +136,7 @@ pub(super) async fn recover(
         return Err(error_from_lines(&lines));
     }
 
-    lines.push(format!("  the backup: {}", describe_backup(&named, &etcd).await));
+    lines.push(format!("  the backup: {}", describe_backup(&remote, &etcd).await));
     if !may_have_data {
         lines.push(
             "No member has data to recover from. For the other ways, run \
@@ -164,7 +164,7 @@ pub(super) async fn recover(
     }
     let warning: String =
         lines.iter().map(|line| escaped(line) + "\n").chain([STOPS.to_owned()]).collect();
-    request(&named, &etcd, flags, &recovery, &warning).await
+    request(&remote, &etcd, flags, &recovery, &warning).await
 }
 
 fn error_from_lines(lines: &[String]) -> CommandError {
@@ -185,13 +185,13 @@ fn describe_member_data(report: Option<Report>) -> String {
 }
 
 /// Describes how far the backup goes. `recover` doesn't depend on the backup.
-async fn describe_backup(named: &Named, etcd: &Etcd) -> String {
+async fn describe_backup(remote: &RemoteEtcd, etcd: &Etcd) -> String {
     if backup_store(etcd).is_err() {
         return "there is none".to_owned();
     }
 
     let unreadable = |why: &dyn std::fmt::Display| format!("can't be read from here: {why}");
-    let store = match named.store(etcd).await {
+    let store = match remote.store(etcd).await {
         Ok(Some(store)) => store,
         Ok(None) => return unreadable(&"it is on the nodes"),
         Err(error) => return unreadable(&error),
@@ -223,33 +223,33 @@ pub(super) async fn revert(
     cluster: Option<ClusterId>,
     from: Option<&str>,
 ) -> Result<(), CommandError> {
-    let (named, etcd) = flags.common.connect().await?;
+    let (remote, etcd) = flags.common.connect().await?;
     let FormerCluster { id, ended_at, .. } = find_former_cluster(&etcd, cluster)?;
     let warning = format!(
         "Etcd {}/{} returns to the data of cluster {id}, as it was at {}.\n\
          - What was written since then is not in the new cluster.\n{STOPS}",
-        named.namespace,
-        named.name,
+        remote.namespace,
+        remote.name,
         escaped(ended_at)
     );
     let reversal = OpRequest::new("revert", with_member(json!({"cluster": id}), from));
-    check_rivals(&named, &reversal).await?;
-    request(&named, &etcd, flags, &reversal, &warning).await
+    check_rivals(&remote, &reversal).await?;
+    request(&remote, &etcd, flags, &reversal, &warning).await
 }
 
 pub(super) async fn discard(
     flags: &Confirmed,
     cluster: Option<ClusterId>,
 ) -> Result<(), CommandError> {
-    let (named, etcd) = flags.common.connect().await?;
+    let (remote, etcd) = flags.common.connect().await?;
     if cluster.is_none() && etcd.status.former_clusters.iter().all(|former| former.discarded) {
         let warning = format!(
             "{}/{} keeps no data of a former cluster. The data that replaced members have set \
              aside is deleted.\n",
-            named.namespace, named.name
+            remote.namespace, remote.name
         );
         let discard = OpRequest::new("discard", json!({}));
-        return submit_confirmed(&named, &etcd, flags, &discard, &warning).await;
+        return submit_confirmed(&remote, &etcd, flags, &discard, &warning).await;
     }
 
     let FormerCluster { id, ended_at, .. } = find_former_cluster(&etcd, cluster)?;
@@ -257,11 +257,11 @@ pub(super) async fn discard(
         "The data of cluster {id}, which ran until {}, is deleted from the volumes of {}/{}. Its \
          backups stay.\n",
         escaped(ended_at),
-        named.namespace,
-        named.name
+        remote.namespace,
+        remote.name
     );
     let discard = OpRequest::new("discard", json!({"cluster": id}));
-    submit_confirmed(&named, &etcd, flags, &discard, &warning).await
+    submit_confirmed(&remote, &etcd, flags, &discard, &warning).await
 }
 
 /// Returns the former cluster with this id or, without an id, the only former cluster.

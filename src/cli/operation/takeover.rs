@@ -10,7 +10,7 @@ use tokio::time::sleep;
 use super::print::{DRY_RUN, MessageKind, PrintedSteps};
 use super::{Common, WaitArgs};
 use crate::admin::import::{Survey, image_for};
-use crate::admin::remote::Named;
+use crate::admin::remote::RemoteEtcd;
 use crate::admin::remote::operations::{WriteMode, patch};
 use crate::admin::remote::takeover::{checks_of_cluster, release_secrets, survey, webhook};
 use crate::base::text::escaped;
@@ -42,11 +42,11 @@ const HAND_BACK_STEPS: [&str; 4] = [
 ];
 
 pub(super) async fn take_over(common: &Common, image: Option<String>) -> Result<(), CommandError> {
-    let (named, etcd) = common.connect().await?;
+    let (remote, etcd) = common.connect().await?;
     let name = &etcd.name;
     let (change, steps): (Value, &[&str]) = match TakeoverState::from_etcd(&etcd) {
         Some(TakeoverState::ManagedByDruid | TakeoverState::ChecksFailed) => {
-            (check_takeover(common, &named, &etcd, image).await?, &TAKEOVER_STEPS)
+            (check_takeover(common, &remote, &etcd, image).await?, &TAKEOVER_STEPS)
         }
         Some(TakeoverState::DruidRuns) => {
             return Err(CommandError::Failed(format!(
@@ -77,7 +77,7 @@ pub(super) async fn take_over(common: &Common, image: Option<String>) -> Result<
         }
     };
 
-    let should_wait = store_request(common, &named, &change, steps).await?;
+    let should_wait = store_request(common, &remote, &change, steps).await?;
     if !should_wait {
         return Ok(());
     }
@@ -86,25 +86,25 @@ pub(super) async fn take_over(common: &Common, image: Option<String>) -> Result<
         TakeoverState::from_etcd(etcd) == Some(TakeoverState::Complete)
             && etcd.status.ready == Some(true)
     };
-    let etcd = follow_condition(&named, &common.wait, is_done).await?;
-    release_secrets(&named, &etcd).await?;
+    let etcd = follow_condition(&remote, &common.wait, is_done).await?;
+    release_secrets(&remote, &etcd).await?;
     common.wait.say(&format!(
         "{name} is taken over. Write the same spec.etcd.image and settings into your manifest\n"
     ))?;
-    common.wait.conclude(&named, None, operation::OpState::Succeeded.name(), "taken over")
+    common.wait.conclude(&remote, None, operation::OpState::Succeeded.name(), "taken over")
 }
 
 /// Prints every check. Returns the patch that requests the takeover.
 async fn check_takeover(
     common: &Common,
-    named: &Named,
+    remote: &RemoteEtcd,
     etcd: &Etcd,
     image: Option<String>,
 ) -> Result<Value, CommandError> {
     // This check fails alone, since with external members the advice of the others would be wrong.
     print_and_enforce_checks(common, check_external_members(etcd).as_slice())?;
 
-    let survey = survey(|| common.etcd.cluster.kubectl(), named, etcd).await;
+    let survey = survey(|| common.etcd.cluster.kubectl(), remote, etcd).await;
     let found = survey.as_ref().ok();
     // Only an image of plain etcd has etcd's version as its tag. etcd-druid runs etcd-wrapper.
     let plain_image = etcd.spec.etcd.image.clone().filter(|image| Minor::of_image(image).is_some());
@@ -123,14 +123,14 @@ async fn check_takeover(
         .annotations
         .insert(TAKEOVER.to_owned(), cluster.clone().unwrap_or_else(|| "1".to_owned()));
 
-    let preview = preview_takeover(&named.cluster.client, &wanted).await?;
+    let preview = preview_takeover(&remote.cluster.client, &wanted).await?;
     let mut checks = preview.forward;
     // "its" is etcd-druid's: this line follows the first check, which is about etcd-druid.
-    checks.insert(1, ("its webhook is gone", webhook(named).await?));
+    checks.insert(1, ("its webhook is gone", webhook(remote).await?));
     if backup_store(&wanted).is_ok_and(|store| store.secret.is_some()) {
         checks.push((
             "the store's credentials can be used",
-            named.store(&wanted).await.err().map(|error| error.to_string()),
+            remote.store(&wanted).await.err().map(|error| error.to_string()),
         ));
     }
 
@@ -205,11 +205,11 @@ fn print_and_enforce_checks(common: &Common, checks: &[TakeoverCheck]) -> Result
 /// Stores a request. Returns whether the command should wait for the result.
 async fn store_request(
     common: &Common,
-    named: &Named,
+    remote: &RemoteEtcd,
     change: &Value,
     steps: &[&str],
 ) -> Result<bool, CommandError> {
-    patch(named, change, common.write_mode()).await?;
+    patch(remote, change, common.write_mode()).await?;
     if common.dry_run {
         let steps = steps.iter().zip(1..).map(|(step, number)| format!("{number}. {step}\n"));
         common.wait.say(
@@ -223,7 +223,7 @@ async fn store_request(
     let waits = !common.dry_run && !common.wait.no_wait;
     if !waits {
         let state = if common.dry_run { DRY_RUN } else { operation::OpState::Pending.name() };
-        common.wait.conclude(named, None, state, &steps.join("; "))?;
+        common.wait.conclude(remote, None, state, &steps.join("; "))?;
     }
     Ok(waits)
 }
@@ -231,7 +231,7 @@ async fn store_request(
 /// Prints the messages of the condition `TakenOver` until `is_done`. Fails at `--timeout`, or if
 /// the controller doesn't work on the request.
 async fn follow_condition(
-    named: &Named,
+    remote: &RemoteEtcd,
     wait: &WaitArgs,
     is_done: impl Fn(&Etcd) -> bool,
 ) -> Result<Etcd, CommandError> {
@@ -245,7 +245,7 @@ async fn follow_condition(
 
     loop {
         sleep(Duration::from_millis(500)).await;
-        let etcd = named.etcd().await?;
+        let etcd = remote.etcd().await?;
         if is_done(&etcd) {
             return Ok(etcd);
         }
@@ -281,9 +281,9 @@ async fn follow_condition(
 }
 
 pub(super) async fn hand_back(common: &Common, image: Option<String>) -> Result<(), CommandError> {
-    let (named, etcd) = common.connect().await?;
+    let (remote, etcd) = common.connect().await?;
     let Etcd { name, namespace, .. } = &etcd;
-    let preview = preview_takeover(&named.cluster.client, &etcd).await?;
+    let preview = preview_takeover(&remote.cluster.client, &etcd).await?;
     // The checks are skipped once the hand-back has begun, so that a repeated command can finish.
     let is_before_hand_back = matches!(
         TakeoverState::from_etcd(&etcd),
@@ -316,7 +316,7 @@ pub(super) async fn hand_back(common: &Common, image: Option<String>) -> Result<
 
     let change =
         json!({"metadata": {"uid": etcd.uid, "annotations": {HAND_BACK: "true", TAKEOVER: null}}});
-    let should_wait = store_request(common, &named, &change, &HAND_BACK_STEPS).await?;
+    let should_wait = store_request(common, &remote, &change, &HAND_BACK_STEPS).await?;
     if !should_wait {
         return common.wait.say(if common.dry_run {
             ""
@@ -325,7 +325,7 @@ pub(super) async fn hand_back(common: &Common, image: Option<String>) -> Result<
         });
     }
 
-    let etcd = follow_condition(&named, &common.wait, |etcd| {
+    let etcd = follow_condition(&remote, &common.wait, |etcd| {
         TakeoverState::from_etcd(etcd) == Some(TakeoverState::ManagedByDruid)
     })
     .await?;
@@ -337,19 +337,19 @@ pub(super) async fn hand_back(common: &Common, image: Option<String>) -> Result<
         "metadata": {"annotations": {FORMER_IMAGE: null}},
         "spec": {"etcd": {"image": image}}
     });
-    patch(&named, &change, WriteMode::Store).await?;
+    patch(&remote, &change, WriteMode::Store).await?;
 
     // Patch the settings separately, so that a rejected setting doesn't hold the image back.
     let mut change = json!({});
     for setting in &preview.kept_back {
         setting.add_to(&mut change);
     }
-    patch(&named, &change, WriteMode::Store).await?;
+    patch(&remote, &change, WriteMode::Store).await?;
 
     common.wait.say(&format!(
         "{name} is handed back, and nothing creates its pods again until you go on: start \
          etcd-druid, and run\n  kubectl annotate etcd {name} -n {namespace} \
          druid.gardener.cloud/operation=reconcile\n"
     ))?;
-    common.wait.conclude(&named, None, operation::OpState::Succeeded.name(), "handed back")
+    common.wait.conclude(&remote, None, operation::OpState::Succeeded.name(), "handed back")
 }

@@ -7,7 +7,7 @@ use tokio::time::sleep;
 use super::WaitArgs;
 use super::print::{MessageKind, PrintedSteps};
 use crate::admin::remote::operations::{Submitted, end_of_task};
-use crate::admin::remote::{Named, RemoteError};
+use crate::admin::remote::{RemoteError, RemoteEtcd};
 use crate::base::telemetry;
 use crate::base::text::escaped;
 use crate::base::util::signals::Signals;
@@ -26,7 +26,7 @@ const UNRECORDED_TIMEOUT: Duration = Duration::from_mins(2);
 /// message. While the operation is active, an error of `check_active` ends the wait. If the status
 /// lacks the operation, the result is looked up in the task of `submitted`.
 pub(super) async fn watch(
-    named: &Named,
+    remote: &RemoteEtcd,
     etcd: &Etcd,
     is_watched: impl Fn(&Operation) -> bool,
     check_active: impl Fn(&Operation) -> Result<(), CommandError>,
@@ -36,17 +36,17 @@ pub(super) async fn watch(
     let mut signals = Signals::listen()
         .map_err(|error| CommandError::Failed(format!("can't listen for signals: {error}")))?;
     let signal = tokio::select! {
-        end = Box::pin(poll(named, etcd, is_watched, check_active, submitted, wait)) => return end,
+        end = Box::pin(poll(remote, etcd, is_watched, check_active, submitted, wait)) => return end,
         signal = signals.next() => signal,
     };
 
-    let advice = describe_how_to_continue(named);
+    let advice = describe_how_to_continue(remote);
     telemetry::write(format!("error: interrupted, and {advice}\n").as_bytes());
     Err(CommandError::Reported(128 + signal))
 }
 
 /// Says what goes on once the command stops waiting.
-fn describe_how_to_continue(Named { name, namespace, .. }: &Named) -> String {
+fn describe_how_to_continue(RemoteEtcd { name, namespace, .. }: &RemoteEtcd) -> String {
     format!(
         "the operation continues: follow it with etcd-warden status {name} -n {namespace}, or stop \
          it with etcd-warden cancel {name} -n {namespace}"
@@ -54,7 +54,7 @@ fn describe_how_to_continue(Named { name, namespace, .. }: &Named) -> String {
 }
 
 async fn poll(
-    named: &Named,
+    remote: &RemoteEtcd,
     etcd: &Etcd,
     is_watched: impl Fn(&Operation) -> bool,
     check_active: impl Fn(&Operation) -> Result<(), CommandError>,
@@ -64,11 +64,11 @@ async fn poll(
     let began = Instant::now();
     let mut unrecorded_since = Instant::now();
     let mut progress = PrintedProgress::default();
-    let arguments = format!("{} -n {}", named.name, named.namespace);
+    let arguments = format!("{} -n {}", remote.name, remote.namespace);
 
     loop {
         sleep(wait.timeout.map_or(POLL_INTERVAL, |timeout| timeout.min(POLL_INTERVAL))).await;
-        match named.find().await {
+        match remote.find().await {
             // Retry after a passing error. Its time doesn't count toward `UNRECORDED_TIMEOUT`,
             // since the controller may be working meanwhile.
             Err(error) if !error.is_final() => {
@@ -80,7 +80,7 @@ async fn poll(
             Ok(found) => {
                 // An Etcd that was deleted and created again counts as missing.
                 let found = found.filter(|found| found.metadata.uid.as_ref() == Some(&etcd.uid));
-                let found = found.ok_or_else(|| named.missing())?;
+                let found = found.ok_or_else(|| remote.missing())?;
                 let current = Etcd::read(&found).map_err(RemoteError::from)?;
                 let operations = &current.status.operations;
                 let end = match operations.iter().find(|operation| is_watched(operation)) {
@@ -91,7 +91,7 @@ async fn poll(
                         }
                         progress.print(operation, wait)?
                     }
-                    None => end_of_task(named, submitted).await,
+                    None => end_of_task(remote, submitted).await,
                 };
 
                 if let Some(end) = end {
@@ -107,7 +107,7 @@ async fn poll(
             )));
         }
         if wait.timeout.is_some_and(|timeout| began.elapsed() >= timeout) {
-            let advice = describe_how_to_continue(named);
+            let advice = describe_how_to_continue(remote);
             return Err(CommandError::Failed(format!("--timeout is over, and {advice}")));
         }
     }

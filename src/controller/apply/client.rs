@@ -165,7 +165,7 @@ impl Namespaced<'_> {
     ) -> Result<DynamicObject, CallError> {
         let (api, target) = self.request_as("create", resource, object_name(object));
         let object = DynamicObject::deserialize(object)
-            .map_err(|error| target.clone().odd(error.to_string()))?;
+            .map_err(|error| target.clone().unexpected_answer(error.to_string()))?;
         target.call(api.create(&params, &object)).await
     }
 
@@ -192,7 +192,7 @@ impl Namespaced<'_> {
             .await
         {
             Err(error) if error.is_not_found() && resource == Resource::Certificate => {
-                Err(target.odd("the resource doesn't exist: install cert-manager"))
+                Err(target.unexpected_answer("the resource doesn't exist: install cert-manager"))
             }
             answer => Ok(into_json(answer?.into())),
         }

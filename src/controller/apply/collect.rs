@@ -20,7 +20,7 @@ use super::watches::{WITH_HOST_PATH, Watches};
 use crate::base::kubernetes::{CallError, Target};
 use crate::base::member::{ClusterId, Config};
 use crate::controller::change::secrets::certificate_names;
-use crate::controller::change::takeover::may_concern as may_involve_druid;
+use crate::controller::change::takeover::needs_inventory as may_involve_druid;
 use crate::controller::change::tls::why_not_joinable;
 use crate::controller::etcd::Etcd;
 use crate::controller::kind::{Kind, Resource};
@@ -135,7 +135,7 @@ impl Collector<'_> {
     async fn collect_objects(&self, inputs: &mut Inputs) -> Result<(), CollectError> {
         // If etcd-druid may manage the Etcd, read the inventory: its objects, pods and PVCs of any
         // manager. A new Etcd may still lack etcd-druid's finalizer, so look for etcd-druid's pod.
-        let scopes = || self.watches.namespaces.extents();
+        let scopes = || self.watches.namespaces.watch_scopes();
         let is_new = !inputs.etcd.has_finalizer() && !inputs.etcd.is_terminating;
         if may_involve_druid(&inputs.etcd)
             || (is_new && find_druid_pod(self.api.client, &scopes()).await?.is_some())
@@ -289,7 +289,7 @@ impl Collector<'_> {
 
     async fn read_related_etcd(&self, name: &Name) -> Result<Option<RelatedEtcd>, CollectError> {
         let (namespace, _) = name;
-        if !self.watches.sees(namespace) {
+        if !self.watches.is_namespace_cached(namespace) {
             return Ok(None);
         }
 
@@ -407,9 +407,9 @@ impl Collector<'_> {
     async fn collect_platform(&self, inputs: &mut Inputs) -> Result<(), CollectError> {
         let etcd = &inputs.etcd;
         let platform = &inputs.installation.platform;
-        inputs.namespace_ends =
+        inputs.is_namespace_terminating =
             (etcd.is_terminating || self.is_fresh) && self.is_namespace_terminating().await;
-        inputs.definition_ends = etcd.is_terminating && self.is_crd_terminating().await?;
+        inputs.is_crd_terminating = etcd.is_terminating && self.is_crd_terminating().await?;
 
         if !etcd.is_terminating
             && let Some(account) = platform.own_account(etcd)
@@ -498,6 +498,6 @@ fn read_member_pod(inputs: &Inputs, whole: Whole<KubernetesPod>) -> Option<Pod> 
     let is_outdated =
         set_uid.is_none() || inputs.revision().is_some_and(|revision| pod.revision != revision);
     // The pods of an Etcd that is being deleted aren't updated.
-    pod.outdated = (is_outdated && !etcd.is_terminating).then(|| pod.whole.clone());
+    pod.outdated_object = (is_outdated && !etcd.is_terminating).then(|| pod.whole.clone());
     Some(pod)
 }

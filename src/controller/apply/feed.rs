@@ -1,5 +1,4 @@
-//! Fills a cache from one watch, and reports that watch's errors. A watch's *extent* is what it
-//! covers: one namespace, or all.
+//! Fills a cache from one watch, and reports that watch's errors.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -54,19 +53,19 @@ impl Feed {
             return event;
         }
 
-        if self.cache.listing(&self.watcher.extent) == FirstList::Complete {
-            self.health.clear_error(self.watcher.resource.name(), &self.watcher.extent);
+        if self.cache.listing(&self.watcher.scope) == FirstList::Complete {
+            self.health.clear_error(self.watcher.resource.name(), &self.watcher.scope);
         }
         self.watcher.next().await
     }
 
     fn apply_event(&self, mut event: Event<DynamicObject>) -> Vec<(CacheChange, DynamicObject)> {
-        let Watcher { resource, extent, .. } = &self.watcher;
-        let gone = self.cache.apply(extent, &mut event);
+        let Watcher { resource, scope, .. } = &self.watcher;
+        let gone = self.cache.apply(scope, &mut event);
 
         // `Init` comes before the list request, so it doesn't show that the watch works.
         if !matches!(event, Event::Init) {
-            self.health.clear_error(resource.name(), extent);
+            self.health.clear_error(resource.name(), scope);
         }
 
         match event {
@@ -78,10 +77,10 @@ impl Feed {
 
     fn handle_failure(&mut self, error: &CallError) -> Vec<(CacheChange, DynamicObject)> {
         let resource = self.watcher.resource.name();
-        let extent = &self.watcher.extent;
+        let scope = &self.watcher.scope;
         // "Forbidden" in a single namespace: drop its objects, so that the controller ignores the
         // namespace until a list succeeds. After any other error, the cache keeps its objects.
-        if let Some(namespace) = extent.namespace()
+        if let Some(namespace) = scope.namespace()
             && error.is_forbidden()
         {
             tracing::debug!(%error, "a watch is forbidden");
@@ -89,15 +88,15 @@ impl Feed {
                 "the namespace {namespace} is missing, or the controller lacks permissions there: \
                  see etcd-warden explain docs/install-settings.md#a-namespace-is-missing"
             );
-            self.health.record_error(resource, extent, &message);
+            self.health.record_error(resource, scope, &message);
 
-            let gone = self.cache.deny(extent);
+            let gone = self.cache.deny(scope);
             self.watcher.relist();
             return vanished(gone);
         }
 
-        self.health.record_error(resource, extent, &error.to_string());
-        self.cache.fail(extent);
+        self.health.record_error(resource, scope, &error.to_string());
+        self.cache.fail(scope);
         Vec::new()
     }
 }

@@ -36,7 +36,7 @@ impl Reconciler {
             failed.retain(|_, since| since.elapsed() < RETRY_DELAY);
             for (namespace, name) in self.watches.ops_tasks.names(&ALL_TASKS) {
                 // Until the namespace is listed, the task would be rejected for a missing Etcd.
-                if !self.watches.sees(&namespace) {
+                if !self.watches.is_namespace_cached(&namespace) {
                     continue;
                 }
                 let Some(object) = self.watches.ops_tasks.get(&namespace, &name) else { continue };

@@ -102,13 +102,13 @@ impl Reconciler {
         self.watches.wait_until_ready().await;
         let name = name_of(named);
         let (namespace, _) = &name;
-        if !self.watches.sees(namespace) {
+        if !self.watches.is_namespace_cached(namespace) {
             return Ok(Action::requeue(UNLISTED_REQUEUE_DELAY));
         }
 
         // A settled Etcd *rests*: it isn't reconciled while its members only renew their reports.
         let began = Timestamp::now();
-        if let Some(remaining) = self.watches.rests.remaining_or_begin(&name, began) {
+        if let Some(remaining) = self.watches.rests.begin_unless_resting(&name, began) {
             return Ok(Action::requeue(remaining));
         }
 

@@ -13,7 +13,7 @@ use jiff::Timestamp;
 use kube::core::{DynamicObject, ObjectMeta};
 
 use super::cache::Name;
-use crate::base::member::stamp::{RENEWED, VALID};
+use crate::base::member::stamp::{REPORT_LIFETIME, REPORT_RENEW_INTERVAL};
 use crate::base::member::{MEMBER_REPORT, Report};
 
 /// The rest of each Etcd that has a pod with a report. Clones share the state.
@@ -52,7 +52,7 @@ impl ReportingPod {
         let mut metadata = ObjectMeta { resource_version: None, ..pod.metadata.clone() };
         let mut report =
             Report::read(&metadata.annotations.as_mut()?.remove(MEMBER_REPORT)?).ok()?;
-        let expires = report.stamp.time()?.checked_add(VALID).ok()?;
+        let expires = report.stamp.time()?.checked_add(REPORT_LIFETIME).ok()?;
         report.stamp.written = None;
 
         let mut hasher = DefaultHasher::new();
@@ -66,9 +66,9 @@ impl EtcdRest {
         let RestState::Until(until) = self.state else { return None };
         let end = self.pods.values().map(|pod| pod.expires).fold(until, Timestamp::min);
         let left = end.duration_since(now);
-        // No rest is longer than `RENEWED`, the interval of the agents' reports. If more is left,
-        // the clock was set back, and the rest ends.
-        (left.is_positive() && left <= RENEWED).then(|| left.unsigned_abs())
+        // No rest is longer than `REPORT_RENEW_INTERVAL`, the interval of the agents' reports. If
+        // more is left, the clock was set back, and the rest ends.
+        (left.is_positive() && left <= REPORT_RENEW_INTERVAL).then(|| left.unsigned_abs())
     }
 }
 
@@ -109,8 +109,9 @@ impl Rests {
         }
     }
 
-    /// Returns how much longer an Etcd rests. Otherwise notes that a reconciliation begins.
-    pub(super) fn remaining_or_begin(&self, etcd: &Name, now: Timestamp) -> Option<Duration> {
+    /// Notes that a reconciliation begins. If the Etcd still rests, returns the remaining time
+    /// instead.
+    pub(super) fn begin_unless_resting(&self, etcd: &Name, now: Timestamp) -> Option<Duration> {
         let mut all = self.all();
         let rest = all.get_mut(etcd)?;
         let remaining = rest.remaining(now);
@@ -171,7 +172,7 @@ mod tests {
     fn resting() -> Rests {
         let rests = Rests::default();
         assert!(!renew(&rests, 0));
-        assert_eq!(rests.remaining_or_begin(&main(), at(200)), None);
+        assert_eq!(rests.begin_unless_resting(&main(), at(200)), None);
         rests.rest(&main(), at(500));
         rests
     }
@@ -180,20 +181,20 @@ mod tests {
     fn renewed_report_lets_the_rest_last() {
         let rests = resting();
         assert!(renew(&rests, 300));
-        assert_eq!(rests.remaining_or_begin(&main(), at(391)), Some(Duration::from_secs(109)));
-        assert_eq!(rests.remaining_or_begin(&main(), at(500)), None);
+        assert_eq!(rests.begin_unless_resting(&main(), at(391)), Some(Duration::from_secs(109)));
+        assert_eq!(rests.begin_unless_resting(&main(), at(500)), None);
     }
 
     #[test]
     fn rest_ends_when_a_report_expires() {
-        assert_eq!(resting().remaining_or_begin(&main(), at(380)), Some(Duration::from_secs(10)));
-        assert_eq!(resting().remaining_or_begin(&main(), at(391)), None);
+        assert_eq!(resting().begin_unless_resting(&main(), at(380)), Some(Duration::from_secs(10)));
+        assert_eq!(resting().begin_unless_resting(&main(), at(391)), None);
         assert!(!renew(&resting(), 391));
     }
 
     #[test]
     fn rest_ends_if_the_clock_is_set_back() {
-        assert_eq!(resting().remaining_or_begin(&main(), at(-3600)), None);
+        assert_eq!(resting().begin_unless_resting(&main(), at(-3600)), None);
     }
 
     #[test]
@@ -213,11 +214,11 @@ mod tests {
     fn change_during_a_reconciliation_prevents_the_rest() {
         let rests = resting();
         rests.wake(&main());
-        assert_eq!(rests.remaining_or_begin(&main(), at(210)), None);
+        assert_eq!(rests.begin_unless_resting(&main(), at(210)), None);
 
         assert!(!renew(&rests, 211));
         rests.wake(&main());
         rests.rest(&main(), at(510));
-        assert_eq!(rests.remaining_or_begin(&main(), at(212)), None);
+        assert_eq!(rests.begin_unless_resting(&main(), at(212)), None);
     }
 }

@@ -37,7 +37,7 @@ where
         let target = Target::in_namespace("get", "secrets", &etcd.namespace, &found.name_any());
         // Drop the parser's error, which could quote a secret value.
         secrets.push(convert_secret(
-            found.try_parse().map_err(|_| target.odd("the answer is no Secret"))?,
+            found.try_parse().map_err(|_| target.unexpected_answer("the answer is no Secret"))?,
         ));
     }
 

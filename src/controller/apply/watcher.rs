@@ -20,7 +20,7 @@ const BACKOFF_RESET_TIME: Duration = Duration::from_mins(2);
 pub(super) struct Watcher {
     pub(super) resource: Resource,
     /// The namespace that is watched, or all namespaces.
-    pub(super) extent: WatchScope,
+    pub(super) scope: WatchScope,
     events: WatchStream<DynamicObject>,
     backoff: Backoff,
 }
@@ -30,32 +30,32 @@ impl Watcher {
     pub(super) fn for_objects(
         client: &Client,
         resource: Resource,
-        extent: WatchScope,
+        scope: WatchScope,
         config: Config,
     ) -> Self {
-        Self::new::<false>(client, resource, extent, config)
+        Self::new::<false>(client, resource, scope, config)
     }
 
     /// Watches the metadata of all objects.
-    pub(super) fn for_metadata(client: &Client, resource: Resource, extent: WatchScope) -> Self {
-        Self::new::<true>(client, resource, extent, Config::default())
+    pub(super) fn for_metadata(client: &Client, resource: Resource, scope: WatchScope) -> Self {
+        Self::new::<true>(client, resource, scope, Config::default())
     }
 
     /// With `ONLY_METADATA`, the API server sends only the metadata of each object.
     fn new<const ONLY_METADATA: bool>(
         client: &Client,
         resource: Resource,
-        extent: WatchScope,
+        scope: WatchScope,
         config: Config,
     ) -> Self {
-        let api = resource.api::<Tolerant<ONLY_METADATA>>(client, &extent);
+        let api = resource.api::<Tolerant<ONLY_METADATA>>(client, &scope);
         let config = config.page_size(PAGE_SIZE);
         let events = WatchStream::new(move || {
             watcher(api.clone(), config.clone()).map(|event| event.map(Tolerant::unwrap_event))
         });
 
         let backoff = Backoff::new(Duration::from_secs(1), BACKOFF_MAX);
-        Self { resource, extent, events, backoff }
+        Self { resource, scope, events, backoff }
     }
 
     /// Returns the next event. The call after a failure first waits for the backoff.
@@ -70,7 +70,7 @@ impl Watcher {
             self.backoff.succeeded();
         }
         self.events.pause(self.backoff.failed());
-        Err(watch_failed(error, self.resource.name(), self.extent.namespace()))
+        Err(watch_failed(error, self.resource.name(), self.scope.namespace()))
     }
 
     /// Restarts the watch with a full list, instead of resuming from the last resource version.

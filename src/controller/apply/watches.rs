@@ -1,6 +1,4 @@
 //! What is watched: Etcds, and every object with the controller's label.
-//!
-//! An *extent* is what one watch covers: one namespace, or all namespaces.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::convert::Infallible;
@@ -124,7 +122,7 @@ impl LastReports {
         self.all()
             .entry(belongs_to(pod)?)
             .or_default()
-            .insert(metadata.name.clone()?, report.seen()?);
+            .insert(metadata.name.clone()?, report.seen_starts()?);
         Some(())
     }
 
@@ -153,8 +151,8 @@ impl Watches {
     }
 
     async fn wait_for_first_lists(&self) {
-        for extent in self.namespaces.extents() {
-            while !self.is_listed(&extent) && !self.is_denied(&extent) {
+        for scope in self.namespaces.watch_scopes() {
+            while !self.is_listed(&scope) && !self.is_denied(&scope) {
                 sleep(LISTING_CHECK_INTERVAL).await;
             }
         }
@@ -162,26 +160,26 @@ impl Watches {
 
     /// Whether the caches know a namespace. To the controller, any other namespace is like another
     /// Kubernetes cluster.
-    pub(super) fn sees(&self, namespace: &str) -> bool {
-        self.is_listed(&self.namespaces.extent_of(namespace))
+    pub(super) fn is_namespace_cached(&self, namespace: &str) -> bool {
+        self.is_listed(&self.namespaces.watch_scope_of(namespace))
     }
 
     /// Whether the `EtcdOpsTasks` of a namespace are known. The CRD of the tasks may be missing.
     pub(super) fn sees_tasks(&self, namespace: &str) -> bool {
-        self.ops_tasks.listing(&self.namespaces.extent_of(namespace)) == FirstList::Complete
+        self.ops_tasks.listing(&self.namespaces.watch_scope_of(namespace)) == FirstList::Complete
     }
 
     /// Whether the first lists are complete. That of the tasks may have failed instead, since their
     /// CRD is optional.
-    fn is_listed(&self, extent: &WatchScope) -> bool {
-        self.required_caches().all(|cache| cache.listing(extent) == FirstList::Complete)
-            && matches!(self.ops_tasks.listing(extent), FirstList::Complete | FirstList::Failed)
+    fn is_listed(&self, scope: &WatchScope) -> bool {
+        self.required_caches().all(|cache| cache.listing(scope) == FirstList::Complete)
+            && matches!(self.ops_tasks.listing(scope), FirstList::Complete | FirstList::Failed)
     }
 
-    fn is_denied(&self, extent: &WatchScope) -> bool {
+    fn is_denied(&self, scope: &WatchScope) -> bool {
         self.required_caches()
             .chain([&self.ops_tasks])
-            .any(|cache| cache.listing(extent) == FirstList::Denied)
+            .any(|cache| cache.listing(scope) == FirstList::Denied)
     }
 
     /// Lists the caches that must be complete. A PVC that its cache lacks is read from the API
@@ -376,8 +374,8 @@ impl WatchFactory<'_> {
         mut on_change: impl FnMut(CacheChange, &DynamicObject) -> bool + Send + 'static,
     ) -> (Arc<Cache>, ReconcileRequests) {
         let cache = Arc::new(Cache::new(keys));
-        let feeds = self.namespaces.extents().into_iter().map(|extent| Feed {
-            watcher: Watcher::for_objects(self.client, resource, extent, self.config.clone()),
+        let feeds = self.namespaces.watch_scopes().into_iter().map(|scope| Feed {
+            watcher: Watcher::for_objects(self.client, resource, scope, self.config.clone()),
             cache: Arc::clone(&cache),
             health: Arc::clone(self.health),
         });

@@ -55,7 +55,8 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
     }
 
     let unused: Vec<&Pod> = inputs.pods.iter().filter(|pod| is_unused(observed, pod)).collect();
-    let is_formed = observed.has_members && (observed.record.is_some() || inputs.is_joined());
+    let is_formed =
+        observed.has_members && (observed.cluster_record.is_some() || inputs.is_joined());
     if let Some(stall) = explain_lost_cluster(observed) {
         stall.into()
     } else if observed.target.pods == 0 || is_formed {
@@ -237,7 +238,10 @@ const fn initial_members(config: &Config, restore: Option<&RestoreRequest>) -> u
 fn may_bootstrap(observed: &Observed) -> bool {
     let etcd = &observed.inputs.etcd;
     let has_own_cluster = etcd.spec.source().is_none() && !observed.inputs.is_joined();
-    has_own_cluster && observed.record.is_none() && observed.target.pods > 0 && !etcd.is_terminating
+    has_own_cluster
+        && observed.cluster_record.is_none()
+        && observed.target.pods > 0
+        && !etcd.is_terminating
 }
 
 /// Whether a member has started, according to a report, the status, or the start counts in the
@@ -345,7 +349,7 @@ fn explain_unready_members(observed: &Observed) -> Vec<String> {
 fn explain_lost_cluster(observed: &Observed) -> Option<Stall> {
     let etcd = &observed.inputs.etcd;
     let is_lost = observed.inputs.is_joined()
-        && observed.record.is_none()
+        && observed.cluster_record.is_none()
         && record_write(observed).is_none()
         && observed.target.pods > 0
         && etcd.status.other_voters.is_empty()

@@ -18,7 +18,7 @@ use crate::controller::observe::condition::RawCondition;
 use crate::controller::observe::secrets::Secrets;
 use crate::controller::observe::security::{Changeover, ChangeoverStage};
 use crate::controller::render::annotation;
-use crate::controller::render::protection::{Overlap, Side, overlapping_cas};
+use crate::controller::render::protection::{Overlap, Side, client_ca_bundle};
 use crate::controller::typed::metadata_of;
 use crate::etcd::OwnedIssuerRef;
 use crate::etcd::annotations::{CLIENT_CA_OVERLAP, overlap_seconds};
@@ -39,7 +39,7 @@ pub(super) fn advance(
 ) -> Option<Changeover> {
     let inputs = &observed.inputs;
     let etcd = &inputs.etcd;
-    if observed.record.is_none() || observed.is_hibernated() {
+    if observed.cluster_record.is_none() || observed.is_hibernated() {
         return None;
     }
 
@@ -55,7 +55,7 @@ pub(super) fn advance(
         || can_use(secrets, config, &present, wanted) && can_use(secrets, config, wanted, &present);
     let changes_ca = has_former_issuer || (present != *wanted && !trust_each_other());
 
-    let bundle = overlapping_cas(etcd);
+    let bundle = client_ca_bundle(etcd);
     // A stored overlap counts only while the port mounts the bundle with both CAs. It stays stored
     // during the last rollout, which drops the former CA.
     let overlap = if present.ca == bundle.secret { side.overlap.clone() } else { None };

@@ -18,10 +18,10 @@ pub(super) fn next(observed: &Observed, draft: &mut Draft) -> Progress {
 
     // While a member is being stopped or removed, the gate may refuse a comparison. That mechanism
     // then explains the wait.
-    let is_removal_under_way =
-        draft.plan.is_open(Mechanism::SourceStop) || draft.plan.is_open(Mechanism::Departure);
+    let is_removal_under_way = draft.plan.is_unfinished(Mechanism::SourceStop)
+        || draft.plan.is_unfinished(Mechanism::Departure);
     let is_requested_by_person =
-        observed.wished_comparison().is_some() && observed.latest_comparison().is_none();
+        observed.compare_annotation().is_some() && observed.latest_comparison().is_none();
     let is_needed = !held.is_empty() || difference.is_some() || is_requested_by_person;
     if observed.target.pods == 0 || !is_needed {
         return Progress::Done;
@@ -36,7 +36,7 @@ pub(super) fn next(observed: &Observed, draft: &mut Draft) -> Progress {
     };
 
     // `HashMembers` may use etcd's hash, even if that pauses each member.
-    let allows_pause = observed.wished_comparison() == Some(ALLOW_PAUSE);
+    let allows_pause = observed.compare_annotation() == Some(ALLOW_PAUSE);
     let task = if allows_pause { Task::HashMembers } else { Task::CompareMembers };
     let request =
         Proposal::new(Write::task(pod, request_id, task), Cost::Turn, Priority::Operation);
@@ -49,7 +49,7 @@ pub(super) fn next(observed: &Observed, draft: &mut Draft) -> Progress {
     // it cost a voter, which demands that all are healthy.
     if let Err(why) = draft.plan.check(observed, &Proposal { cost: Cost::Voter, ..request.clone() })
     {
-        return if is_removal_under_way { Progress::Done } else { why.after(&preface) };
+        return if is_removal_under_way { Progress::Done } else { why.with_preface(&preface) };
     }
 
     let percent = pod.stamp().keys.comparing.map_or_default(|percent| format!(" ({percent}%)"));

@@ -10,7 +10,7 @@ use std::cmp::Reverse;
 use crate::base::member::{
     Config, EvictionRequest, MemberId, RemovalRequest, Role, Volume, WaitReason,
 };
-use crate::controller::observe::membership::{has_quorum, is_down, is_own, listed};
+use crate::controller::observe::membership::{cluster_members, has_quorum, is_down, is_own};
 use crate::controller::observe::node::LostNodes;
 use crate::controller::observe::source_set::leaving;
 use crate::controller::observe::{Inputs, Membership, Observed, Pod};
@@ -53,7 +53,7 @@ pub(super) fn next(observed: &Observed, draft: &mut Draft) -> Progress {
         return stall.into();
     }
     let Some(evictions) = evictions(observed) else { return Progress::Done };
-    let is_source_stopping = draft.plan.is_open(Mechanism::SourceStop);
+    let is_source_stopping = draft.plan.is_unfinished(Mechanism::SourceStop);
     if is_source_stopping {
         return Progress::Done;
     }
@@ -171,7 +171,7 @@ pub(super) fn evict_if_unready(
 /// Lists the members of the source cluster that are still in the cluster, that the spec no longer
 /// lists, and that wait for no comparison.
 fn retired_sources(observed: &Observed) -> Vec<DueEviction> {
-    let listed = listed(observed).unwrap_or_default();
+    let listed = cluster_members(observed).unwrap_or_default();
     let held = observed.held_sources();
     let approved = leaving(&observed.inputs.etcd)
         .into_iter()

@@ -85,7 +85,7 @@ fn prepend_changed_choice(observed: &Observed, stall: Stall) -> Progress {
     } else {
         "the store or its prefix has changed during the start: put your choice".to_owned()
     };
-    stall.after(&format!("{change} in your manifest. Now ")).into()
+    stall.with_preface(&format!("{change} in your manifest. Now ")).into()
 }
 
 /// Returns `None` if the Etcd has no store. Fails for a store that the members have no access to.

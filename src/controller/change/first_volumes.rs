@@ -26,7 +26,7 @@ struct Misfit<'a> {
 /// start there meanwhile.
 pub(super) fn next(observed: &Observed, unused: &[&Pod], plan: &mut Plan) -> Option<Progress> {
     let inputs = &observed.inputs;
-    if observed.record.is_some() || inputs.is_joined() || inputs.succession().is_some() {
+    if observed.cluster_record.is_some() || inputs.is_joined() || inputs.succession().is_some() {
         return None;
     }
     let set = inputs.stateful_set().filter(|set| !set.is_terminating)?;

@@ -1,7 +1,7 @@
 //! Decides when a member restarts to get etcd's corruption check. The check is off in a shared
 //! cluster, and etcd reads the setting only when it starts.
 
-use crate::controller::observe::membership::{has_only_own_members, listed};
+use crate::controller::observe::membership::{cluster_members, has_only_own_members};
 use crate::controller::observe::{Observed, Pod};
 use crate::controller::safeguard::Safeguard;
 
@@ -10,7 +10,8 @@ const VOTERS_MIN: usize = 3;
 
 /// Whether a restart would switch a member's corruption check on, and keep the quorum.
 pub(super) fn awaits_hash_check(observed: &Observed, pod: &Pod) -> bool {
-    let voters = listed(observed).unwrap_or_default().iter().filter(|member| !member.learner);
+    let voters =
+        cluster_members(observed).unwrap_or_default().iter().filter(|member| !member.learner);
     // Until the join is over, the next agent may take the cluster for a shared one again.
     let is_alone = has_only_own_members(observed) && !observed.inputs.is_joining();
 

@@ -44,7 +44,7 @@ pub(super) fn why_minor_stays(
     }
 
     let cluster_minor = cluster_version(observed);
-    let has_source = etcd.sources() > 0 && !observed.target.has_source_left;
+    let has_source = etcd.source_member_count() > 0 && !observed.target.ignores_source_endpoints;
     // An update only to the minor that the cluster has already doesn't raise the cluster's version.
     let rises = after > before && cluster_minor.is_none_or(|cluster_minor| after > cluster_minor);
     if rises && has_source {

@@ -111,7 +111,7 @@ fn decider(mechanism: Mechanism) -> Decider {
             AfterGate(|observed, plan| operation::replacement(observed, plan))
         }
         Mechanism::Authentication => AfterGate(|observed, _| operation::authentication(observed)),
-        Mechanism::Return => AfterGate(|observed, _| returning::next(observed)),
+        Mechanism::MemberStart => AfterGate(|observed, _| returning::next(observed)),
         Mechanism::Growth => AfterGate(growth::next),
         Mechanism::Autoscaling => AfterGate(autoscaling::next),
         Mechanism::Upgrade => AfterGate(upgrade::next),

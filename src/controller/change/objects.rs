@@ -24,7 +24,7 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
     let etcd = &inputs.etcd;
     let mut errors = Vec::new();
     let writes = apply(observed, |_| true, &mut errors);
-    if let Some(Err(why)) = &observed.record {
+    if let Some(Err(why)) = &observed.cluster_record {
         let name = ClusterRecord::name(&etcd.name);
         errors.push(SyncError::new(SyncErrorCode::Record, format!("ConfigMap {name}: {why}")));
     }
@@ -173,7 +173,7 @@ pub(super) fn render(observed: &Observed, target: &Target) -> Result<Vec<Rendere
 /// Whether pods are wanted, and all outdated pods have access to the restored backup too, so that
 /// keeping it in the template restarts none of them.
 fn all_can_restore(observed: &Observed) -> bool {
-    let mut outdated = observed.inputs.pods.iter().filter_map(|pod| pod.outdated.as_ref());
+    let mut outdated = observed.inputs.pods.iter().filter_map(|pod| pod.outdated_object.as_ref());
     observed.target.pods > 0 && outdated.all(|pod| can_restore(pod.pod_spec()))
 }
 
@@ -228,7 +228,7 @@ pub(super) fn apply(
 /// Returns the stall for an error with the Etcd's objects.
 pub(super) fn explain_sync_error(observed: &Observed, error: &SyncError) -> Stall {
     let etcd = &observed.inputs.etcd;
-    let way_out = match (error.code, &observed.record) {
+    let way_out = match (error.code, &observed.cluster_record) {
         (SyncErrorCode::ForeignObject, _) if let Some(live) = find_foreign_object(observed) => {
             return explain_foreign_object(observed, live);
         }

@@ -119,7 +119,7 @@ fn is_giving_source_up(observed: &Observed) -> bool {
 /// volume.
 fn cluster_to_record(observed: &Observed) -> Option<ClusterId> {
     let inputs = &observed.inputs;
-    if observed.record.is_some() {
+    if observed.cluster_record.is_some() {
         return None;
     }
     match observed.join() {

@@ -22,7 +22,7 @@ pub(super) const NEW_TEMPLATE: &str = "its pod template has changed";
 /// replaced.
 pub(super) fn check_replaceable(observed: &Observed) -> Result<(), Progress> {
     let inputs = &observed.inputs;
-    if inputs.namespace_ends {
+    if inputs.is_namespace_terminating {
         return Err(Progress::Waits(
             "the namespace is being deleted, and no pod can be created in it any more".to_owned(),
         ));
@@ -70,7 +70,7 @@ pub(super) fn next_pod<'a>(observed: &Observed, pods: &[&'a Pod]) -> Result<&'a 
     }
     if let Some(hazard) = &observed.security.hazard {
         let stall = Stall::from_hazard(observed, hazard);
-        return Err(stall.after("a member that restarts wouldn't return: ").into());
+        return Err(stall.with_preface("a member that restarts wouldn't return: ").into());
     }
     if let Some(why) = failed_handshake(observed) {
         return Err(Stall::from_secret(why).into());
@@ -168,7 +168,7 @@ fn may_spec_be_wrong(inputs: &Inputs) -> bool {
 /// pod whose etcd still runs doesn't get another minor version this way.
 fn may_restore_quorum(observed: &Observed, pod: &Pod) -> bool {
     let is_waiting = |pod: &Pod| !pod.is_ready && pod.wait_reason().is_some();
-    let is_candidate = pod.outdated.is_some() && is_waiting(pod) && pod.has_data();
+    let is_candidate = pod.outdated_object.is_some() && is_waiting(pod) && pod.has_data();
     if !is_candidate || !has_lost_quorum(observed) {
         return false;
     }
@@ -177,7 +177,7 @@ fn may_restore_quorum(observed: &Observed, pod: &Pod) -> bool {
         .inputs
         .pods
         .iter()
-        .filter(|other| other.outdated.is_none() && !observed.inputs.is_broken(other));
+        .filter(|other| other.outdated_object.is_none() && !observed.inputs.is_broken(other));
     if !current.all(|other| is_waiting(other) && !other.runs_no_etcd()) {
         return false;
     }
@@ -196,10 +196,11 @@ pub(super) fn needs_repair(observed: &Observed, pod: &Pod) -> bool {
 
 /// Whether a pod has no member. A pod that holds a bootstrap permit is about to have a member.
 fn has_no_member(observed: &Observed, pod: &Pod) -> bool {
-    if observed.record.is_none() && pod.permit.is_some() {
+    if observed.cluster_record.is_none() && pod.permit.is_some() {
         return false;
     }
-    pod.report().is_some_and(|report| report.id.is_none()) && !observed.inputs.lists(pod)
+    pod.report().is_some_and(|report| report.id.is_none())
+        && !observed.inputs.is_listed_in_status(pod)
 }
 
 /// Names a voter whose etcd is more than one minor version away from the image of the next pods.

@@ -110,7 +110,7 @@ fn explain_left_behind(observed: &Observed) -> Option<Stall> {
 
     let other = &observed.find_departed_etcd()?.etcd;
     let cause = format!("the Etcd {other} now runs another cluster, without these members");
-    let way_out = if etcd.sources() > 0 {
+    let way_out = if etcd.source_member_count() > 0 {
         let claims = observed.inputs.pods.iter().filter_map(|pod| pod.claim.as_ref());
         WayOut::edit(etcd, Edit::JoinAgain(KeptVolumes::from_claims(claims)))
     } else {
@@ -196,7 +196,7 @@ fn remedy_for_volume(observed: &Observed, pod: &Pod) -> Option<WayOut> {
     let etcd = &observed.inputs.etcd;
     if !observed.inputs.is_broken(pod)
         || observed.inputs.succession().is_some()
-        || observed.record.is_none()
+        || observed.cluster_record.is_none()
     {
         return None;
     }
@@ -299,7 +299,7 @@ pub(super) fn progress_of_member(observed: &Observed, ordinal: u32) -> Option<Pr
                 observed.target.pods
             )),
             Err(why) => Stall::from_pod_blocker(observed, &why)
-                .after(&format!("{name} can't be created: "))
+                .with_preface(&format!("{name} can't be created: "))
                 .into(),
         });
     };

@@ -107,7 +107,7 @@ fn may_update_now(observed: &Observed, pod: &Pod) -> bool {
 
     // `POD_HASH` covers all fields that can't be changed in a running pod.
     let needs_restart = observed.inputs.differs_in(pod, POD_HASH);
-    pod.outdated.is_some() && !needs_restart
+    pod.outdated_object.is_some() && !needs_restart
 }
 
 /// Says why a pod has to be replaced. Returns `None` if the pod is up to date.

@@ -4,18 +4,20 @@
 use std::collections::BTreeMap;
 
 use crate::base::member::{MemberId, Volume, WaitReason, quorum};
-use crate::controller::observe::membership::{has_lost_quorum, has_vote, others, seen_in_cluster};
+use crate::controller::observe::membership::{
+    has_lost_quorum, has_vote, member_lists_with_quorum, others,
+};
 use crate::controller::observe::{Claim, Inputs, LiveObject, Observed, Pod, ReportState};
 use crate::controller::typed::MetadataExt as _;
 use crate::controller::way_out::{Edit, WayOut};
 use crate::etcd::MemberNames;
 
 pub(super) fn shape(observed: &mut Observed) {
-    if observed.target.members > 0 && observed.inputs.held_pods().is_none() {
+    if observed.target.members > 0 && observed.inputs.succession_pod_count().is_none() {
         observed.target.pods = needed_pods(observed);
     }
     // Until the cluster is recorded, the quorum may need every initial member.
-    if observed.record.is_none() {
+    if observed.cluster_record.is_none() {
         observed.target.members = observed.target.pods;
     }
 
@@ -112,7 +114,7 @@ pub(crate) struct SizeAdvice {
 impl SizeAdvice {
     /// Returns the way out, with the evidence in its instruction.
     pub(crate) fn way_out(self) -> WayOut {
-        self.scale.after(&format!("Since {}, ", self.evidence))
+        self.scale.with_preface(&format!("Since {}, ", self.evidence))
     }
 }
 
@@ -200,11 +202,11 @@ fn is_gone_for_good(observed: &Observed, ordinal: u32, is_size_announced: bool) 
 fn is_listed(observed: &Observed, name: &str, id: Option<MemberId>) -> bool {
     let has_cluster = observed.inputs.cluster_record().is_some()
         || !observed.inputs.etcd.status.members.is_empty();
-    if has_cluster && seen_in_cluster(observed).next().is_none() {
+    if has_cluster && member_lists_with_quorum(observed).next().is_none() {
         return true;
     }
 
-    let mut listed = seen_in_cluster(observed).flatten();
+    let mut listed = member_lists_with_quorum(observed).flatten();
     listed.any(|member| match id {
         Some(id) => member.id == id,
         None => member.name == name || member.name.is_empty(),

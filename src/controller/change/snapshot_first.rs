@@ -42,7 +42,7 @@ impl SnapshotFirst {
         let etcd = &inputs.etcd;
         let tasks = inputs.tasks.as_ref()?;
         let has_store = matches!(Destination::from_etcd(etcd), Destination::Store(..));
-        let succession_sets_pods = inputs.held_pods().is_some();
+        let succession_sets_pods = inputs.succession_pod_count().is_some();
         if etcd.is_terminating || succession_sets_pods || !has_store {
             return None;
         }

@@ -100,14 +100,14 @@ fn next_to_stop(observed: &Observed) -> Result<Option<&SourceSet>, Progress> {
 
     // A member that runs in no known StatefulSet can't be stopped from here.
     let Some(set) = observed.source_set(&first.request.name) else { return Ok(None) };
-    let is_scaled_down = set.has_dropped();
+    let is_scaled_down = set.is_scaled_below_member();
     if is_scaled_down {
         return Err(Progress::Waits(format!("{} is being stopped", set.member)));
     }
 
     // Without permission to scale the StatefulSet down, the member is removed while it runs, unless
     // it would rejoin.
-    let may_scale_down = set.is_replaced_by(&inputs.etcd);
+    let may_scale_down = set.may_be_scaled_down_by(&inputs.etcd);
     if !may_scale_down {
         if !set.rejoins() {
             return Ok(None);
@@ -169,7 +169,7 @@ fn explain_stopped_voter(observed: &Observed) -> Option<Stall> {
         .source_sets
         .iter()
         .filter(|set| observed.inputs.etcd.status.other_voters.contains(&set.member));
-    let scaled_down = voters.filter(|set| set.has_dropped());
+    let scaled_down = voters.filter(|set| set.is_scaled_below_member());
     let set = scaled_down.max_by_key(|set| set.ordinal)?;
     if has_quorum(observed) {
         return None;

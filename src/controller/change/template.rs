@@ -50,7 +50,7 @@ pub(super) fn shape(observed: &Observed, rendered: &mut Vec<Rendered>) -> Option
 /// Says why the present template stays, if no pod could be created from the next.
 pub(super) fn explain_kept_template(observed: &Observed) -> Option<Stall> {
     let stall = Stall::from_pod_blocker(observed, observed.template_blocker.as_ref()?);
-    Some(stall.after("the pods stay as they are, since new ones wouldn't start: "))
+    Some(stall.with_preface("the pods stay as they are, since new ones wouldn't start: "))
 }
 
 pub(super) fn next(observed: &Observed, plan: &Plan) -> Progress {

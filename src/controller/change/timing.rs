@@ -44,7 +44,7 @@ fn intermediate_times(inputs: &Inputs) -> Option<[u64; 2]> {
             inputs
                 .pods
                 .iter()
-                .filter_map(|pod| Some(pod.outdated.as_ref()?.pod_spec()))
+                .filter_map(|pod| Some(pod.outdated_object.as_ref()?.pod_spec()))
                 .map(times_of_pod),
         )
     } else {

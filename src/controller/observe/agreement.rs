@@ -4,7 +4,7 @@
 //! A source member is *retired* once a person has dropped it from the spec. It is *held* in the
 //! cluster until it has an approval: it was found equal, a person has named it, or it is dead.
 
-use super::membership::{is_dead, is_down, is_own, listed};
+use super::membership::{cluster_members, is_dead, is_down, is_own};
 use super::observed::Observed;
 use super::pod::Pod;
 use super::source_set::{SourceSet, leaving};
@@ -18,7 +18,7 @@ use crate::etcd::{ConditionType, Reason};
 
 impl Observed {
     fn listed_members(&self) -> impl Iterator<Item = &Listed> {
-        listed(self).unwrap_or_default().iter()
+        cluster_members(self).unwrap_or_default().iter()
     }
 
     /// Whether a member is a source member that the spec no longer lists.
@@ -40,14 +40,14 @@ impl Observed {
         let had_difference =
             self.inputs.is_joined() && self.inputs.etcd.status.recorded_difference().is_some();
         let is_needed = had_difference
-            || self.wished_comparison().is_some()
+            || self.compare_annotation().is_some()
             || self.listed_members().any(|member| self.is_retired(member));
         if !is_needed {
             return None;
         }
 
         let voters: Vec<String> = self.remaining_voters().iter().map(ToString::to_string).collect();
-        let wish = self.wished_comparison().map_or_default(|wish| format!(", {wish}"));
+        let wish = self.compare_annotation().map_or_default(|wish| format!(", {wish}"));
         Some(format!(
             "generation {}, voters {}{wish}",
             self.inputs.etcd.generation,
@@ -56,11 +56,11 @@ impl Observed {
     }
 
     /// Returns the value of the annotation with which a person requests a comparison.
-    pub(crate) fn wished_comparison(&self) -> Option<&str> {
+    pub(crate) fn compare_annotation(&self) -> Option<&str> {
         let etcd = &self.inputs.etcd;
         // The annotation counts only after the join, while the source or a difference remains.
         if !self.inputs.is_joined()
-            || (etcd.sources() == 0 && etcd.status.recorded_difference().is_none())
+            || (etcd.source_member_count() == 0 && etcd.status.recorded_difference().is_none())
         {
             return None;
         }
@@ -195,7 +195,7 @@ impl Observed {
     fn was_stopped_as_equal(&self, source: &Listed) -> bool {
         let equal = Approval { id: Some(source.id), why: ApprovalReason::Equal };
         self.target.approvals.members.get(&source.name) == Some(&equal)
-            && self.source_set(&source.name).is_some_and(SourceSet::has_dropped)
+            && self.source_set(&source.name).is_some_and(SourceSet::is_scaled_below_member)
     }
 
     /// Adds the present approvals to the stored ones. The gate stops or removes no member before

@@ -3,7 +3,7 @@
 
 use super::absence::{Absence, Indication, evicted_members, members_with_open_request};
 use super::inputs::Inputs;
-use super::membership::{VoterCount, listed, other_voters, seen_in_cluster};
+use super::membership::{VoterCount, cluster_members, member_lists_with_quorum, other_voters};
 use super::object::LiveObject;
 use super::observed::Observed;
 use super::pod::{Membership, Pod};
@@ -99,12 +99,12 @@ pub(crate) fn count_other_voters(observed: &Observed) -> Option<VoterCount> {
 
 /// Whether a report shows a voter of another owner, and nothing contradicts the report.
 fn is_present(observed: &Observed, absences: &[Absence], name: &String) -> bool {
-    let is_proved = seen_in_cluster(observed).next().is_some()
+    let is_proved = member_lists_with_quorum(observed).next().is_some()
         || observed.inputs.related_etcds.iter().any(|related| related.serving.contains(name))
         || !Safeguard::ProvePresence.is_on();
     // Every list must have the member: one that has just been removed is still in some lists.
-    let is_listed =
-        seen_in_cluster(observed).all(|list| list.iter().any(|member| member.name == *name));
+    let is_listed = member_lists_with_quorum(observed)
+        .all(|list| list.iter().any(|member| member.name == *name));
     is_proved && is_listed && absences.iter().all(|absence| absence.member != *name)
 }
 
@@ -126,7 +126,10 @@ fn count_own_voters(observed: &Observed) -> usize {
 fn votes(inputs: &Inputs, pod: &Pod) -> bool {
     // The inventory is read during a takeover. etcd-druid's pods are the ones without an agent.
     let is_druids = inputs.inventory.is_some()
-        && pod.outdated.as_ref().is_some_and(|whole| agent_of_pod(whole.pod_spec()).is_none());
+        && pod
+            .outdated_object
+            .as_ref()
+            .is_some_and(|whole| agent_of_pod(whole.pod_spec()).is_none());
     let runs_for_druid = is_druids && !pod.is_terminating;
     pod.is_ready && (pod.is_voter() || runs_for_druid)
 }
@@ -135,10 +138,10 @@ fn votes(inputs: &Inputs, pod: &Pod) -> bool {
 /// the other members report it.
 fn stopping(observed: &Observed) -> Vec<Absence> {
     let mut all = Vec::new();
-    for member in listed(observed).unwrap_or_default() {
+    for member in cluster_members(observed).unwrap_or_default() {
         if !member.unhealthy
             && let Some(set) = observed.source_set(&member.name)
-            && set.has_dropped()
+            && set.is_scaled_below_member()
         {
             let why = format!("{} is being stopped", set.member);
             all.push(Absence::new(set.member.clone(), Indication::Request, why));
@@ -185,7 +188,7 @@ fn is_known(observed: &Observed, pod: &Pod) -> bool {
     let name = observed.inputs.etcd.member(pod.ordinal);
     let mut listed = observed.inputs.reports().flat_map(|report| &report.members);
     pod.member_id().is_some()
-        || observed.inputs.lists(pod)
+        || observed.inputs.is_listed_in_status(pod)
         || listed.any(|member| member.name == name)
 }
 

@@ -4,7 +4,7 @@
 //! terminates. Such a member is *endangered*. A *lasting* copy is on a volume that outlives its
 //! pod.
 
-use super::membership::{is_own, listed};
+use super::membership::{cluster_members, is_own};
 use super::observed::Observed;
 use super::pod::Pod;
 use crate::base::member::{Listed, MemberId, quorum};
@@ -120,7 +120,7 @@ impl Observed {
     /// Whether the member that `leaves` selects may go: it has no lasting copy, or a quorum of the
     /// other voters has one.
     fn can_spare_copy(&self, leaves: impl Fn(&Listed) -> bool) -> bool {
-        let Some(members) = listed(self) else { return false };
+        let Some(members) = cluster_members(self) else { return false };
         let Some(member) = members.iter().find(|member| leaves(member)) else { return true };
 
         // An unhealthy voter normally counts as a copy, since it may return with its data. But if
@@ -137,7 +137,7 @@ impl Observed {
 
     /// Whether a quorum of the voters is known to run on lasting volumes, not counting `leaving`.
     fn has_lasting_quorum(&self, leaving: Option<MemberId>) -> bool {
-        let members = listed(self).unwrap_or_default().iter();
+        let members = cluster_members(self).unwrap_or_default().iter();
         let voters = members.filter(|member| !member.learner && Some(member.id) != leaving);
         let lasting = voters.clone().filter(|voter| self.has_lasting_copy(voter)).count();
         lasting >= quorum(voters.count())

@@ -45,7 +45,7 @@ pub(crate) struct Waits {
     /// Since when a member has had a request without a result.
     pub(crate) requested_since: Option<Timestamp>,
     /// For how long a member has kept failing to start or to join.
-    pub(crate) failures: Streak,
+    pub(crate) failed_starts: Streak,
     /// For how long there has been a stall of any kind.
     pub(crate) stalls: Streak,
 }
@@ -95,7 +95,7 @@ impl Waits {
         let mut next = if open.is_empty() { Self::default() } else { self.clone() };
         if !next.milestones.contains(&milestone) {
             next.since.clear();
-            next.failures = Streak::default();
+            next.failed_starts = Streak::default();
             next.stalls = Streak::default();
             next.milestones.push_front(milestone);
             next.milestones.truncate(MILESTONES_MAX);
@@ -122,7 +122,7 @@ impl Waits {
     pub(crate) fn time_to_deadline(&self, now: Timestamp) -> Option<Duration> {
         let left =
             self.since.iter().map(|(wait, since)| wait.deadline() - now.duration_since(*since));
-        let patience = [self.failures, self.stalls].map(|streak| streak.time_left(now));
+        let patience = [self.failed_starts, self.stalls].map(|streak| streak.time_left(now));
         left.chain(patience.into_iter().flatten()).filter_map(|left| left.try_into().ok()).min()
     }
 }

@@ -51,9 +51,9 @@ pub(crate) struct Inputs {
     pub(crate) last_reports: Vec<(String, SeenStarts)>,
     /// Whether the namespace is being deleted. Looked up for a deletion, and before an irreversible
     /// write.
-    pub(crate) namespace_ends: bool,
+    pub(crate) is_namespace_terminating: bool,
     /// Whether the CRD is being deleted without a confirmation. Looked up for a deletion.
-    pub(crate) definition_ends: bool,
+    pub(crate) is_crd_terminating: bool,
     /// The `EtcdOpsTasks` about the Etcd. `None` if their CRD isn't installed.
     pub(crate) tasks: Option<Vec<OpsTask>>,
     /// Etcds with members in the same cluster, or that join the same cluster.
@@ -122,7 +122,7 @@ impl Inputs {
             return Some(set);
         }
         // Without a StatefulSet, every pod counts as outdated, unless the Etcd is being deleted.
-        Some(&**self.pods.first()?.outdated.as_ref()?)
+        Some(&**self.pods.first()?.outdated_object.as_ref()?)
     }
 
     /// Returns the revision of the pod template, once the StatefulSet's controller has seen the
@@ -150,7 +150,7 @@ impl Inputs {
 
     /// Whether an outdated pod and the template have different values in this annotation.
     pub(crate) fn differs_in(&self, pod: &Pod, annotation: &str) -> bool {
-        let Some(pod) = &pod.outdated else { return false };
+        let Some(pod) = &pod.outdated_object else { return false };
         let Some(set) = self.typed_set() else { return false };
         pod.pod_annotation(annotation) != set.pod_annotation(annotation)
     }
@@ -216,7 +216,7 @@ impl Inputs {
     }
 
     /// Returns the number of pods, if a succession decides that number.
-    pub(crate) fn held_pods(&self) -> Option<u32> {
+    pub(crate) fn succession_pod_count(&self) -> Option<u32> {
         self.succession()?.pods(&self.etcd)
     }
 
@@ -280,7 +280,7 @@ impl Inputs {
     /// Returns how many pods a hibernation has yet to stop. `None` if there are none, if
     /// `spec.replicas` isn't 0, or if a succession decides the number of pods.
     pub(crate) fn pods_to_stop(&self) -> Option<u32> {
-        if self.etcd.spec.replicas > 0 || self.held_pods().is_some() {
+        if self.etcd.spec.replicas > 0 || self.succession_pod_count().is_some() {
             return None;
         }
 
@@ -298,7 +298,7 @@ impl Inputs {
     }
 
     /// Whether the status lists the member of a pod.
-    pub(crate) fn lists(&self, pod: &Pod) -> bool {
+    pub(crate) fn is_listed_in_status(&self, pod: &Pod) -> bool {
         let name = self.etcd.member(pod.ordinal);
         self.etcd.status.members.iter().any(|member| member.name == name)
     }

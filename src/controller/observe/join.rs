@@ -139,9 +139,8 @@ impl Observed {
         use MigrationStage::{Complete, JoinSkipped, Joined, Joining, NoRecord, SourceRemoved};
 
         self.target.is_joined = self.inputs.is_joined();
-        // This flag tells the agents to ignore the source's endpoints. Unlike the method
-        // `has_source_left` below, it is also set while other Etcds remain in the cluster.
-        self.target.has_source_left =
+        // `SourceRemoved` counts too, although other Etcds remain in the cluster then.
+        self.target.ignores_source_endpoints =
             matches!(self.migration, JoinSkipped | SourceRemoved | Complete);
         // With `None`, the pods get the endpoints in the spec.
         self.target.source_endpoints = match self.migration {

@@ -2,7 +2,8 @@
 //! and whether the voters are a quorum.
 //!
 //! Each agent reports etcd's member list. [`lists`] has the lists of all own voters,
-//! [`seen_in_cluster`] only those that a quorum backs, and [`listed`] picks the best one.
+//! [`member_lists_with_quorum`] only those that a quorum backs, and [`cluster_members`] picks the
+//! best one.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -34,7 +35,7 @@ pub(crate) fn has_vote(member: &OwnedMemberStatus) -> bool {
 /// Names the wanted members that have no vote yet.
 pub(crate) fn new_members(observed: &Observed) -> impl Iterator<Item = String> + '_ {
     let names = (0..observed.target.pods).map(|ordinal| observed.inputs.etcd.member(ordinal));
-    let listed = listed(observed);
+    let listed = cluster_members(observed);
 
     names.filter(move |name| {
         let known = observed.inputs.etcd.status.members.iter().find(|member| member.name == *name);
@@ -62,7 +63,7 @@ pub(crate) fn other_voters(observed: &Observed) -> Vec<String> {
     if has_left_completely(&observed.inputs) || observed.is_new_cluster {
         return Vec::new();
     }
-    let Some(listed) = listed(observed) else { return last_known_voters(observed) };
+    let Some(listed) = cluster_members(observed) else { return last_known_voters(observed) };
 
     let others = listed.iter().filter(|member| !member.learner && !is_own(observed, member));
     let others: BTreeSet<String> = others
@@ -84,7 +85,7 @@ fn last_known_voters(observed: &Observed) -> Vec<String> {
     let known = &observed.inputs.etcd.status.other_voters;
     let may_know_more = |pod: &&Pod| {
         observed.inputs.is_joining()
-            || observed.record.is_none()
+            || observed.cluster_record.is_none()
             || pod.stamp().volume.restored.is_some()
     };
     let mut probes = observed.inputs.pods.iter().filter(may_know_more).filter_map(Pod::probe);
@@ -101,19 +102,22 @@ fn last_known_voters(observed: &Observed) -> Vec<String> {
 /// unhealthy.
 pub(crate) fn others(observed: &Observed) -> Others {
     let etcd = &observed.inputs.etcd;
-    let all = match listed(observed) {
+    let voters = match cluster_members(observed) {
         Some(listed) if Safeguard::CountListedVoters.is_on() => {
             listed.iter().filter(|member| !member.learner && !is_own(observed, member)).count()
         }
         _ if observed.has_source_left() => etcd.status.other_voters.len(),
-        _ => etcd.status.other_voters.len().max(etcd.sources()),
+        _ => etcd.status.other_voters.len().max(etcd.source_member_count()),
     };
 
     // If members serve without a valid report, nothing tells when the other voters fail or leave.
     // Assume the worst then.
-    let is_health_unknown =
-        listed(observed).is_none() && observed.inputs.pods.iter().any(Pod::serves_without_report);
-    Others { all, dead: if is_health_unknown { all } else { unhealthy_others(observed).len() } }
+    let is_health_unknown = cluster_members(observed).is_none()
+        && observed.inputs.pods.iter().any(Pod::serves_without_report);
+    Others {
+        voters,
+        dead: if is_health_unknown { voters } else { unhealthy_others(observed).len() },
+    }
 }
 
 /// Lists the members that belong to no known Etcd, and that the join didn't name, learners first.
@@ -132,8 +136,11 @@ pub(crate) fn unnamed_members(observed: &Observed) -> Vec<&Listed> {
             || is_of_related_etcd(observed, member)
             || (member.learner && member.name.is_empty() && may_be_added)
     };
-    let mut unnamed: Vec<&Listed> =
-        listed(observed).unwrap_or_default().iter().filter(|member| !is_known(member)).collect();
+    let mut unnamed: Vec<&Listed> = cluster_members(observed)
+        .unwrap_or_default()
+        .iter()
+        .filter(|member| !is_known(member))
+        .collect();
     unnamed.sort_by_key(|member| !member.learner);
     unnamed
 }
@@ -144,7 +151,7 @@ pub(crate) fn lists_no_source_member(observed: &Observed) -> bool {
         is_own(observed, member)
             || (is_of_related_etcd(observed, member) && !is_named_by_join(observed, member))
     };
-    seen_in_cluster(observed).any(|list| !list.is_empty() && list.iter().all(is_no_source))
+    member_lists_with_quorum(observed).any(|list| !list.is_empty() && list.iter().all(is_no_source))
 }
 
 fn is_named_by_join(observed: &Observed, member: &Listed) -> bool {
@@ -167,14 +174,17 @@ pub(crate) fn unhealthy_others(observed: &Observed) -> BTreeMap<MemberId, String
 /// Whether a member is down: at least one member of this Etcd has a quorum, and no such observer
 /// finds the member healthy. A member that is only busy still answers at its peer port.
 pub(crate) fn is_down(observed: &Observed, id: MemberId) -> bool {
-    seen_in_cluster(observed).next().is_some()
-        && seen_in_cluster(observed).flatten().all(|member| member.id != id || member.unhealthy)
+    member_lists_with_quorum(observed).next().is_some()
+        && member_lists_with_quorum(observed)
+            .flatten()
+            .all(|member| member.id != id || member.unhealthy)
 }
 
 /// Whether there is a member list, and it lacks this member. The id 0 never counts as departed:
 /// etcd uses it in an alarm if it can't tell the member.
 pub(crate) fn has_departed(observed: &Observed, id: MemberId) -> bool {
-    id != MemberId(0) && listed(observed).is_some_and(|list| list.iter().all(|it| it.id != id))
+    id != MemberId(0)
+        && cluster_members(observed).is_some_and(|list| list.iter().all(|it| it.id != id))
 }
 
 /// Whether a member is dead: every voter of this Etcd has missed the member for longer than a
@@ -202,7 +212,8 @@ pub(crate) fn is_dead(observed: &Observed, id: MemberId) -> bool {
         !pod.is_some_and(|pod| pod.proves_quorum() || has_long_missed(pod, id))
             && !observers().any(|observer| has_long_missed(observer, voter.id))
     };
-    let voters = listed(observed).unwrap_or_default().iter().filter(|member| !member.learner);
+    let voters =
+        cluster_members(observed).unwrap_or_default().iter().filter(|member| !member.learner);
 
     is_down(observed, id)
         && observers().next().is_some()
@@ -218,7 +229,8 @@ fn has_left_completely(inputs: &Inputs) -> bool {
 /// Whether at least one voter of this Etcd reports a member list, and all such lists have only
 /// members of this Etcd.
 pub(crate) fn has_only_own_members(observed: &Observed) -> bool {
-    listed(observed).is_some() && lists(observed).flatten().all(|member| is_own(observed, member))
+    cluster_members(observed).is_some()
+        && lists(observed).flatten().all(|member| is_own(observed, member))
 }
 
 /// Returns the member lists that the voters of this Etcd report.
@@ -228,7 +240,7 @@ fn lists(observed: &Observed) -> impl Iterator<Item = &[Listed]> {
 }
 
 /// Returns the member lists of the members that answer linearizable reads.
-pub(crate) fn seen_in_cluster(observed: &Observed) -> impl Iterator<Item = &[Listed]> {
+pub(crate) fn member_lists_with_quorum(observed: &Observed) -> impl Iterator<Item = &[Listed]> {
     let answering =
         observed.inputs.pods.iter().filter(|pod| pod.proves_quorum()).filter_map(Pod::report);
     answering.map(|report| report.members.as_slice())
@@ -236,14 +248,16 @@ pub(crate) fn seen_in_cluster(observed: &Observed) -> impl Iterator<Item = &[Lis
 
 /// Returns the cluster's members. The list of a voter without a quorum may be old, so it counts only
 /// if no other voter reports a list.
-pub(crate) fn listed(observed: &Observed) -> Option<&[Listed]> {
-    seen_in_cluster(observed).find(|list| !list.is_empty()).or_else(|| lists(observed).next())
+pub(crate) fn cluster_members(observed: &Observed) -> Option<&[Listed]> {
+    member_lists_with_quorum(observed)
+        .find(|list| !list.is_empty())
+        .or_else(|| lists(observed).next())
 }
 
 /// Counts all voters, and the available voters apart from `without`. An own voter counts by its
 /// pod, since the other members take a while to notice that a pod is gone.
 pub(crate) fn count_voters(observed: &Observed, without: Option<&str>) -> Option<VoterCount> {
-    let voters = listed(observed)?.iter().filter(|member| !member.learner);
+    let voters = cluster_members(observed)?.iter().filter(|member| !member.learner);
     let is_there = |voter: &&Listed| match observed.inputs.pod_of(&voter.name) {
         _ if !is_own(observed, voter) => !voter.unhealthy,
         // A new pod may have an empty volume.

@@ -32,7 +32,7 @@ pub(crate) struct Observed {
     pub(crate) inputs: Inputs,
     /// The recorded cluster. `None` before a cluster is recorded, and an error if the record can't
     /// be read.
-    pub(crate) record: Option<Result<ClusterRecord, RecordError>>,
+    pub(crate) cluster_record: Option<Result<ClusterRecord, RecordError>>,
     /// Whether a succession has just recorded its new cluster, so that all knowledge about members
     /// is obsolete.
     pub(crate) is_new_cluster: bool,
@@ -158,7 +158,7 @@ impl Observed {
         let mut observed = Self {
             inputs,
             is_being_replaced: false,
-            record,
+            cluster_record: record,
             is_new_cluster,
             has_members,
             unreadable_config,
@@ -186,7 +186,7 @@ impl Observed {
 
     /// Returns the recorded cluster, if the record can be read.
     pub(crate) fn cluster(&self) -> Option<ClusterId> {
-        Some(self.record.as_ref()?.as_ref().ok()?.cluster)
+        Some(self.cluster_record.as_ref()?.as_ref().ok()?.cluster)
     }
 
     /// Returns the ordinal of the first pod that is needed and doesn't exist.
@@ -249,7 +249,7 @@ impl Observed {
 
 /// Lists the `ServiceAccounts` of the present template, and of the outdated pods.
 fn former_accounts(inputs: &Inputs) -> Vec<String> {
-    let pods = inputs.pods.iter().filter_map(|pod| Some(pod.outdated.as_ref()?.pod_spec()));
+    let pods = inputs.pods.iter().filter_map(|pod| Some(pod.outdated_object.as_ref()?.pod_spec()));
     let mut names: Vec<String> = pods
         .chain(inputs.template_spec())
         .filter_map(|pod| pod.service_account_name.clone())
@@ -343,7 +343,7 @@ fn merge_starts(inputs: &Inputs) -> Starts {
 
     for pod in &inputs.pods {
         if let Some(report) = pod.report()
-            && let Some(seen) = report.seen()
+            && let Some(seen) = report.seen_starts()
         {
             starts.note(&pod.name, seen);
         }

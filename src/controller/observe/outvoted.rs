@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::membership::listed;
+use super::membership::cluster_members;
 use super::observed::Observed;
 use super::pod::{HAS_OTHER_DATA, Pod};
 use crate::base::member::{Listed, MemberId};
@@ -29,7 +29,7 @@ impl Observed {
     pub(crate) fn outvoted(&self) -> Vec<&Listed> {
         let found: BTreeSet<&MemberId> =
             self.inputs.pods.iter().flat_map(Pod::found_outvoted).collect();
-        let members = listed(self).unwrap_or_default().iter();
+        let members = cluster_members(self).unwrap_or_default().iter();
         members.filter(|member| found.contains(&member.id)).collect()
     }
 

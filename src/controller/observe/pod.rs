@@ -51,7 +51,7 @@ pub(crate) struct Pod {
     /// A time by which the pod had mounted its volume. `None` until the volume is mounted.
     pub(crate) mounted_by: Option<Timestamp>,
     /// The whole pod object, if the pod isn't of the StatefulSet's present revision.
-    pub(crate) outdated: Option<Whole<KubernetesPod>>,
+    pub(crate) outdated_object: Option<Whole<KubernetesPod>>,
     /// The bootstrap permit in the pod's annotation.
     pub(crate) permit: Option<HeldPermit>,
     /// The pod's own member, if the agent was asked to remove that member.

@@ -11,7 +11,7 @@ use serde::de::DeserializeOwned;
 use super::node::{Placement, condition};
 use super::pod::{HeldPermit, Pod, REVISION, ReportState};
 use crate::base::member::format::decode;
-use crate::base::member::stamp::VALID;
+use crate::base::member::stamp::REPORT_LIFETIME;
 use crate::base::member::{
     BACKUP_REPORT, BOOTSTRAP_PERMIT, BackupReport, EVICTION_REQUEST, EvictionRequest,
     MEMBER_REPORT, REMOVAL_REQUEST, RemovalRequest, Report, SNAPSHOT_REQUEST, SnapshotRequest,
@@ -98,7 +98,7 @@ impl Pod {
             revision: pod.labels().get(REVISION).cloned().unwrap_or_default(),
             claim: None,
             mounted_by: mounted_by(pod),
-            outdated: None,
+            outdated_object: None,
             permit: annotation(BOOTSTRAP_PERMIT)
                 .map(|text| decode(text).map_or(HeldPermit::Invalid, HeldPermit::Valid)),
             removal_requested: decoded(annotation(REMOVAL_REQUEST))
@@ -135,7 +135,7 @@ impl Pod {
     }
 
     pub(crate) fn set_task(&mut self, mut request: Option<TaskRequest>) {
-        let comparison = request.take_if(|request| request.task.is_comparison());
+        let comparison = request.take_if(|request| request.task.reports_in_stamp());
         self.comparison_requested = comparison.map(|request| request.request_id);
         self.task_requested = request.map(|request| request.request_id);
     }
@@ -167,7 +167,7 @@ impl Pod {
     /// Returns how much longer the report counts. `None` if there is no current report, or the
     /// report has no time.
     pub(crate) fn time_to_expiry(&self, now: Timestamp) -> Option<SignedDuration> {
-        Some(VALID - now.duration_since(self.report()?.stamp.time()?))
+        Some(REPORT_LIFETIME - now.duration_since(self.report()?.stamp.time()?))
     }
 
     /// Invalidates a report that wasn't renewed. The report of a pod on a lost node stays, since

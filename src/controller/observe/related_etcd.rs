@@ -89,7 +89,7 @@ impl RelatedEtcd {
             census: VolumeCensus::take(etcd, pods),
             namespace: etcd.namespace.clone(),
             is_terminating: etcd.is_terminating,
-            is_joiner: etcd.sources() > 0
+            is_joiner: etcd.source_member_count() > 0
                 && !etcd.status.members.is_empty()
                 && !etcd.status.holds(ConditionType::Left),
             ids: Some(MemberIds::new(etcd, pods)),
@@ -167,7 +167,10 @@ pub(crate) fn connected(
 /// of its removal yet, and only the source can tell it.
 fn is_leaving_with(source: &Etcd, other: &RelatedEtcd) -> bool {
     let are_deleted = source.is_terminating && other.is_terminating;
-    are_deleted && source.sources() == 0 && other.is_joiner && other.namespace == source.namespace
+    are_deleted
+        && source.source_member_count() == 0
+        && other.is_joiner
+        && other.namespace == source.namespace
 }
 
 /// Returns the registered peer URLs of each member that has an id.

@@ -45,7 +45,7 @@ type Sizes<'a> = BTreeMap<(&'static str, &'static str), &'a str>;
 
 /// Compares a pod of an earlier revision with the present template of its StatefulSet.
 pub(crate) fn resize(observed: &Observed, pod: &Pod, set: &LiveObject) -> Resize {
-    let Some(live) = &pod.outdated else { return Resize::Impossible };
+    let Some(live) = &pod.outdated_object else { return Resize::Impossible };
     let Some(typed_set) = set.as_set() else { return Resize::Impossible };
     if pod.is_terminating || observed.inputs.write_error(SyncErrorCode::ResizeUnsupported).is_some()
     {

@@ -20,7 +20,7 @@ use crate::base::pki::cluster::ClusterCa;
 use crate::base::pki::fingerprints;
 use crate::base::text::sha256;
 use crate::controller::etcd::Etcd;
-use crate::controller::render::protection::{Protection, Side, binding_host, overlapping_cas};
+use crate::controller::render::protection::{Protection, Side, binding_host, client_ca_bundle};
 use crate::controller::render::users::InvalidUser;
 use crate::controller::render::users::{binding_of_source, wanted_users};
 use crate::controller::secret::Secret;
@@ -97,7 +97,7 @@ pub(crate) fn secret_names(etcd: &Etcd, present: Option<&Protection>) -> BTreeSe
         }
     }
 
-    if Port::ALL.iter().any(|port| desired.has_own_ca(*port)) {
+    if Port::ALL.iter().any(|port| desired.uses_controller_ca(*port)) {
         names.insert(desired.ca_secret());
     }
     if etcd.spec.security.tls.is_some() || etcd.status.binding.is_some() {
@@ -109,7 +109,7 @@ pub(crate) fn secret_names(etcd: &Etcd, present: Option<&Protection>) -> BTreeSe
     let uses_cert_manager =
         matches!(desired.issuer(Port::Clients), Some((Issuer::CertManager(_), _)));
     if changes_certificates || uses_cert_manager {
-        names.insert(overlapping_cas(etcd).secret);
+        names.insert(client_ca_bundle(etcd).secret);
     }
 
     if etcd.spec.etcd.enable_grpc_gateway
@@ -201,7 +201,7 @@ impl<'a> Secrets<'a> {
             .check_servers(&members, now)
             .map_err(|finding| SecretError::from_finding(&names.server, names, finding))?;
 
-        let has_peers = config.replicas > 1 || self.inputs.etcd.sources() > 0;
+        let has_peers = config.replicas > 1 || self.inputs.etcd.source_member_count() > 0;
         let verifies_names = port == Port::Peers && has_peers && !names.skips_san_verification;
         if verifies_names && matches_no_pod(&server.hosts(), &config.host(0)) {
             return Err(SecretError::Wildcard {

@@ -76,7 +76,7 @@ impl SourceSet {
 
     /// Whether the StatefulSet's owner lets this Etcd scale the StatefulSet down. A StatefulSet of
     /// etcd-warden never counts: its own Etcd decides its size.
-    pub(crate) fn is_replaced_by(&self, etcd: &Etcd) -> bool {
+    pub(crate) fn may_be_scaled_down_by(&self, etcd: &Etcd) -> bool {
         let named = self.object.metadata.annotation(REPLACED_BY);
         named.and_then(|named| named.split_once('/')) == Some((&etcd.namespace, &etcd.name))
             && self.label(MANAGED_BY) != MANAGER
@@ -91,7 +91,7 @@ impl SourceSet {
     }
 
     /// Whether the StatefulSet is scaled down so far that it no longer wants the member's pod.
-    pub(crate) fn has_dropped(&self) -> bool {
+    pub(crate) fn is_scaled_below_member(&self) -> bool {
         let replicas =
             self.object.spec.as_ref().and_then(|spec| u64::try_from(spec.replicas?).ok());
         replicas.is_some_and(|replicas| replicas <= self.ordinal)

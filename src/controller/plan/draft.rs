@@ -73,7 +73,7 @@ impl Draft {
         for ((proposer, proposal), answer) in
             proposers.into_iter().zip(proposals).zip(decision.answers)
         {
-            let answer = answer.map_err(|why| why.after(&proposal.preface));
+            let answer = answer.map_err(|why| why.with_preface(&proposal.preface));
             // A write that keeps failing stays a stall, even while the gate grants another attempt.
             let lasting_failure =
                 backoff(inputs, &proposal).and_then(|backoff| backoff.explain(inputs.now));
@@ -93,7 +93,7 @@ impl Draft {
                 }
                 Proposer::Operation(mut entered) => {
                     if let Some(why) = write_error {
-                        entered.say(&format!("waits: {why}"));
+                        entered.set_message(&format!("waits: {why}"));
                     }
                     note_stage(&mut plan, *entered, answer);
                 }
@@ -130,9 +130,9 @@ fn note_stage(plan: &mut Plan, entered: Operation, answer: Result<(), Progress>)
     match answer {
         Ok(()) => *record = entered,
         Err(why) => {
-            record.say(&format!("waits: {}", why.message().unwrap_or_default()));
+            record.set_message(&format!("waits: {}", why.message().unwrap_or_default()));
             if let Progress::Stalled(stall) = why {
-                plan.stalled_operations.insert(entered.id, stall.after("waits: "));
+                plan.stalled_operations.insert(entered.id, stall.with_preface("waits: "));
             }
         }
     }

@@ -61,7 +61,7 @@ pub(super) fn unmet(all: &Unmet, needs: &[Need]) -> Option<Progress> {
     let unmet_needs = needs.iter().filter_map(|need| all.get(need));
     let error_if_any = unmet_needs.max_by_key(|error| error.is_some())?;
     Some(match error_if_any {
-        Some(error) => error.clone().after("the last change can't be carried out: ").into(),
+        Some(error) => error.clone().with_preface("the last change can't be carried out: ").into(),
         None => Progress::Waits("the objects of the Etcd are being updated".to_owned()),
     })
 }
@@ -261,7 +261,7 @@ impl<'g> Gate<'g> {
             // If the hold can't be written, a succession still restarts the member that is to
             // prepare the new cluster.
             Some(_) if proposal.priority == Priority::Succession => None,
-            Some(error) => Some(error.after("evictions can't be held back: ").into()),
+            Some(error) => Some(error.with_preface("evictions can't be held back: ").into()),
         }
     }
 
@@ -426,7 +426,7 @@ impl<'g> Gate<'g> {
             return present;
         }
 
-        let is_alone = observed.target.pods == 1 && observed.target.others.all == 0;
+        let is_alone = observed.target.pods == 1 && observed.target.others.voters == 0;
         if observed.target.pods == 0 || is_alone {
             return Hold::None;
         }

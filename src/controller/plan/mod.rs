@@ -52,7 +52,7 @@ pub(crate) struct Plan {
     pub(super) waits: Waits,
     /// Explains a wait that has passed its deadline.
     pub(super) overdue: Option<Stall>,
-    pub(super) limits: Vec<Limit>,
+    pub(super) autoscaling_limits: Vec<Limit>,
     pub(super) deletion: Option<DeletionStage>,
 }
 
@@ -145,7 +145,9 @@ impl Plan {
 
     /// Checks that the cluster could bear a disruption now, without proposing the disruption.
     pub(super) fn check(&self, observed: &Observed, proposal: &Proposal) -> Result<(), Progress> {
-        Gate::new(observed, &self.unmet).check(proposal).map_err(|why| why.after(&proposal.preface))
+        Gate::new(observed, &self.unmet)
+            .check(proposal)
+            .map_err(|why| why.with_preface(&proposal.preface))
     }
 
     /// Checks a proposal, and adds its write at once. This is for a takeover and a deletion: no
@@ -188,7 +190,7 @@ impl Plan {
         self.progress.values().filter_map(Progress::stall)
     }
 
-    pub(super) fn is_open(&self, mechanism: Mechanism) -> bool {
+    pub(super) fn is_unfinished(&self, mechanism: Mechanism) -> bool {
         self.progress.contains_key(&mechanism)
     }
 }

@@ -41,7 +41,7 @@ pub(crate) enum Mechanism {
     /// The operation that gives the cluster the users of the spec.
     Authentication,
     /// Members start in their new pods.
-    Return,
+    MemberStart,
     /// Volumes grow.
     Growth,
     Autoscaling,
@@ -83,12 +83,12 @@ impl Progress {
     }
 
     /// Puts a text before the message.
-    pub(crate) fn after(self, preface: &str) -> Self {
+    pub(crate) fn with_preface(self, preface: &str) -> Self {
         match self {
             Self::Done => Self::Done,
             Self::Working(message) => Self::Working(format!("{preface}{message}")),
             Self::Waits(message) => Self::Waits(format!("{preface}{message}")),
-            Self::Stalled(stall) => Self::Stalled(stall.after(preface)),
+            Self::Stalled(stall) => Self::Stalled(stall.with_preface(preface)),
         }
     }
 }

@@ -41,7 +41,7 @@ impl Mechanism {
             | Self::Operation
             | Self::Replacement
             | Self::Authentication
-            | Self::Return
+            | Self::MemberStart
             | Self::Autoscaling
             | Self::Deletion => Wait::Step,
             Self::Growth => Wait::Data,
@@ -87,7 +87,7 @@ impl Mechanism {
             | Self::Comparison
             | Self::Operation
             | Self::Replacement
-            | Self::Return
+            | Self::MemberStart
             | Self::Deletion => WayOut::repair(Cause::Member),
         };
         Stall::new(cause, way_out)
@@ -127,9 +127,8 @@ impl Plan {
         let has_stall = self.stalls().next().is_some() || obstacle.is_some();
         waits.stalls.update(has_stall, inputs.now);
 
-        // `Mechanism::Return` waits for the members to start in their pods.
-        let has_failed_start = self.progress(Mechanism::Return).is_stalled();
-        waits.failures.update(has_failed_start, inputs.now);
+        let has_failed_start = self.progress(Mechanism::MemberStart).is_stalled();
+        waits.failed_starts.update(has_failed_start, inputs.now);
 
         let has_request =
             absences(observed).iter().any(|absence| absence.cause == Indication::Request);

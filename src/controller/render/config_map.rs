@@ -39,7 +39,7 @@ pub(super) fn build(render: Render<'_>) -> ObjectPart {
         (CLAIM_TEMPLATE_KEY, Some(template(render.etcd).to_owned())),
         (DRAIN_KEY, render.installation.platform.drain_seconds.map(|seconds| seconds.to_string())),
         (Protection::KEY, protection.text()),
-        (SOURCES_LEFT_KEY, render.target.has_source_left.then(|| true.to_string())),
+        (SOURCES_LEFT_KEY, render.target.ignores_source_endpoints.then(|| true.to_string())),
         (EmptyVoters::KEY, render.target.empty_voters.as_ref().map(encode_pretty)),
         (Approvals::KEY, render.target.approvals.text()),
     ];

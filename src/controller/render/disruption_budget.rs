@@ -61,7 +61,8 @@ impl Hold {
 }
 
 pub(super) fn build(render: Render<'_>) -> ObjectPart {
-    let least = min_available(render.target.pods, render.target.others, render.etcd.sources());
+    let least =
+        min_available(render.target.pods, render.target.others, render.etcd.source_member_count());
     // Members without a vote can be evicted at any time, since the quorum doesn't need them. Under
     // `IfHealthyBudget`, a budget of 0 would allow the eviction of a ready pod, and forbid the
     // eviction of an unready pod.
@@ -80,7 +81,7 @@ pub(super) fn build(render: Render<'_>) -> ObjectPart {
 /// voter that doesn't answer counts as evicted.
 fn min_available(own: u32, others: Others, sources_at_join: usize) -> usize {
     let own = usize::try_from(own).unwrap_or(usize::MAX);
-    let all = own.saturating_add(others.all);
+    let all = own.saturating_add(others.voters);
     if all < 2 || own == 0 {
         return 0;
     }
@@ -89,9 +90,9 @@ fn min_available(own: u32, others: Others, sources_at_join: usize) -> usize {
 
     // The others' budget is computed as if they were alone. After some have left, it may still be
     // the budget for all members that the source had at the join.
-    let budgeted_others = others.all.max(sources_at_join);
+    let budgeted_others = others.voters.max(sources_at_join);
     let evictions_of_others =
-        fault_tolerance(budgeted_others).min(others.all).saturating_sub(others.dead);
+        fault_tolerance(budgeted_others).min(others.voters).saturating_sub(others.dead);
 
     // Allow one eviction whenever the cluster survives it, or a node could never be drained.
     let own_evictions_min = tolerated_losses.min(1);
@@ -123,7 +124,7 @@ mod tests {
             (1, 1, 1),
         ] {
             assert_eq!(
-                min_available(own, Others { all: sources, dead: 0 }, sources),
+                min_available(own, Others { voters: sources, dead: 0 }, sources),
                 expected,
                 "{own} own, {sources} sources"
             );
@@ -132,18 +133,20 @@ mod tests {
 
     #[test]
     fn source_of_three_that_has_shrunk_may_still_allow_an_eviction() {
-        for (own, all, dead, expected) in [(3, 2, 0, 2), (3, 1, 0, 2), (3, 1, 1, 3), (1, 1, 0, 1)] {
-            let least = min_available(own, Others { all, dead }, 3);
+        for (own, voters, dead, expected) in
+            [(3, 2, 0, 2), (3, 1, 0, 2), (3, 1, 1, 3), (1, 1, 0, 1)]
+        {
+            let least = min_available(own, Others { voters, dead }, 3);
             assert_eq!(least, expected, "{own} own, {dead} of {all} others dead");
         }
     }
 
     #[test]
     fn a_dead_voter_counts_as_gone() {
-        for (own, all, dead, expected) in
+        for (own, voters, dead, expected) in
             [(3, 1, 1, 3), (3, 3, 1, 2), (3, 3, 2, 3), (5, 1, 1, 4), (3, 0, 0, 2)]
         {
-            let least = min_available(own, Others { all, dead }, all);
+            let least = min_available(own, Others { voters, dead }, voters);
             assert_eq!(least, expected, "{own} own, {dead} of {all} others dead");
             let gone = own as usize - least + dead;
             assert!(

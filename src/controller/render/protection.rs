@@ -117,7 +117,7 @@ pub(crate) fn client_secrets(etcd: &Etcd, pod: &PodSpec) -> Option<[PasswordRef;
 }
 
 /// Returns where the former and the new CA of the client port are while the port trusts both CAs.
-pub(crate) fn overlapping_cas(etcd: &Etcd) -> PasswordRef {
+pub(crate) fn client_ca_bundle(etcd: &Etcd) -> PasswordRef {
     PasswordRef::new(OwnSecret::ClientBundle.name(&etcd.name), CA_KEY)
 }
 

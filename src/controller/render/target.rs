@@ -66,8 +66,8 @@ pub struct Target {
     /// The source's client endpoints once the join is complete. The spec has no effect on these
     /// endpoints any more.
     pub(crate) source_endpoints: Option<Vec<String>>,
-    /// Whether the agents ignore the source's endpoints.
-    pub(crate) has_source_left: bool,
+    /// Whether the agents ignore the source's endpoints, since the source has left.
+    pub(crate) ignores_source_endpoints: bool,
     /// Why each source member may be removed.
     pub(crate) approvals: Approvals,
     /// The members without data of another Etcd in the same cluster, while restored volumes of this
@@ -113,7 +113,7 @@ impl Target {
             has_voter: false,
             is_joined: false,
             source_endpoints: None,
-            has_source_left: false,
+            ignores_source_endpoints: false,
             approvals: Approvals::default(),
             empty_voters: None,
             related_members: BTreeMap::new(),
@@ -137,7 +137,7 @@ impl Target {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Others {
     /// Number of these voters.
-    pub all: usize,
+    pub voters: usize,
     /// Number of these voters that don't answer.
     pub dead: usize,
 }

@@ -435,7 +435,7 @@ fn joined_etcd_does_not_depend_on_source() {
     let complete_join = |target: &mut Target| {
         target.is_joined = true;
         target.source_endpoints = source_endpoints(&to_pod_spec(template_of(&set)));
-        target.others = Others { all: 1, dead: 0 };
+        target.others = Others { voters: 1, dead: 0 };
     };
 
     for spec in [source("http://a:2379"), source("http://b:2379"), json!({"replicas": 1})] {

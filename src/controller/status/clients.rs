@@ -59,7 +59,7 @@ pub(super) fn find_backup_before_ca(
     let desired = inputs.etcd.desired();
     if origin.kind.parse() != Ok(OriginType::Restored)
         || inputs.is_older(&origin.since, NEW_CA_ADVICE_DURATION)
-        || !desired.has_own_ca(Port::Clients)
+        || !desired.uses_controller_ca(Port::Clients)
     {
         return None;
     }

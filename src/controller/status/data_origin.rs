@@ -31,7 +31,7 @@ pub(super) fn find(observed: &Observed, status: &OwnedStatus) -> Option<DataOrig
 
 /// Returns the recorded cluster, or else the cluster that the voters report, if they agree.
 fn present_cluster(observed: &Observed) -> Option<ClusterId> {
-    if observed.record.is_some() {
+    if observed.cluster_record.is_some() {
         return observed.cluster();
     }
 
@@ -132,7 +132,7 @@ fn find_empty(observed: &Observed, cluster: ClusterId) -> Option<DataOrigin> {
         }
         Some(HeldPermit::Invalid) | None => false,
     };
-    if observed.record.is_some() || !observed.inputs.pods.iter().any(starts_empty) {
+    if observed.cluster_record.is_some() || !observed.inputs.pods.iter().any(starts_empty) {
         return None;
     }
 

@@ -116,7 +116,7 @@ fn bootstrap_started(before: &OwnedStatus, after: &OwnedStatus) -> Option<EtcdEv
 }
 
 fn growth_requested(observed: &Observed, plan: &Plan) -> Option<EtcdEvent> {
-    if !plan.is_open(Mechanism::Growth) {
+    if !plan.is_unfinished(Mechanism::Growth) {
         return None;
     }
 

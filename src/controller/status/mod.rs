@@ -134,7 +134,7 @@ fn record_replicas(inputs: &Inputs, status: &mut OwnedStatus) {
 /// Returns `status.ready`: whether the cluster is healthy, and matches the spec.
 fn is_ready(observed: &Observed, plan: &Plan, status: &OwnedStatus, phase: Phase) -> bool {
     let is_applied = status.observed_generation == Some(observed.inputs.etcd.generation)
-        && !plan.is_open(Mechanism::Objects);
+        && !plan.is_unfinished(Mechanism::Objects);
     let is_current = is_applied && status.is_up_to_date();
 
     // Members can have a quorum a moment before their cluster is recorded.

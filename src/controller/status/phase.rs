@@ -47,30 +47,30 @@ impl Phase {
     /// Returns the first phase that applies.
     pub(super) fn now(observed: &Observed, plan: &Plan, is_joined: bool) -> Self {
         let inputs = &observed.inputs;
-        // `Return` waits for members to start. That is the end of an update, unless the phase was
-        // `Running`: then a member has merely failed.
+        // `MemberStart` waits for members to start. That is the end of an update, unless the phase
+        // was `Running`: then a member has merely failed.
         let was_running = Self::from_status(&inputs.etcd.status) == Some(Self::Running);
         let is_updating =
-            updates(plan).any(|(mechanism, _)| mechanism != Mechanism::Return || !was_running);
-        if plan.is_open(Mechanism::Deletion) {
+            updates(plan).any(|(mechanism, _)| mechanism != Mechanism::MemberStart || !was_running);
+        if plan.is_unfinished(Mechanism::Deletion) {
             Self::Deleting
         } else if inputs.succession().is_some() {
             Self::Restoring
-        } else if plan.is_open(Mechanism::Hibernation) {
+        } else if plan.is_unfinished(Mechanism::Hibernation) {
             Self::Hibernating
         } else if observed.target.pods == 0 {
             if inputs.pods.is_empty() { Self::Hibernated } else { Self::Hibernating }
         } else if inputs.is_joining() && !is_joined {
             Self::Joining
-        } else if plan.is_open(Mechanism::Bootstrap) {
+        } else if plan.is_unfinished(Mechanism::Bootstrap) {
             Self::Bootstrapping
         } else if plan.status.active_operations().any(is_maintenance) {
             Self::Maintaining
         } else if departure(observed, plan).is_some() || new_members(observed).next().is_some() {
             Self::Scaling
         } else if is_updating
-            || plan.is_open(Mechanism::Objects)
-            || plan.is_open(Mechanism::Authentication)
+            || plan.is_unfinished(Mechanism::Objects)
+            || plan.is_unfinished(Mechanism::Authentication)
         {
             Self::Updating
         } else {
@@ -89,7 +89,7 @@ pub(super) fn updates(plan: &Plan) -> impl Iterator<Item = (Mechanism, &Progress
         | Mechanism::Timing
         | Mechanism::Tls
         | Mechanism::Replacement
-        | Mechanism::Return => true,
+        | Mechanism::MemberStart => true,
         // A volume that can't grow is no update under way. The condition `Supported` names it.
         Mechanism::Growth => !progress.is_stalled(),
         Mechanism::Takeover
@@ -117,7 +117,7 @@ pub(super) fn departure<'p>(observed: &Observed, plan: &'p Plan) -> Option<&'p s
     // A comparison is such a step, unless a person has requested it and no source member waits for
     // its result.
     let is_only_on_request =
-        observed.wished_comparison().is_some() && observed.held_sources().is_empty();
+        observed.compare_annotation().is_some() && observed.held_sources().is_empty();
     if !is_only_on_request {
         steps.push(Mechanism::Comparison);
     }

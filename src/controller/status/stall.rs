@@ -46,8 +46,8 @@ impl StalledCondition {
         }
 
         // A member keeps failing to start or to join.
-        if plan.waits.failures.has_lasted()
-            && let Some(attempt) = plan.progress(Mechanism::Return).message()
+        if plan.waits.failed_starts.has_lasted()
+            && let Some(attempt) = plan.progress(Mechanism::MemberStart).message()
         {
             let cause = format!("{attempt}, and its last attempts have failed");
             return found(Reason::NoProgress, Stall::from_cluster(observed, &cause));
@@ -55,7 +55,7 @@ impl StalledCondition {
 
         // An alarm is no stall while an operation or an update may still clear it, such as a
         // defragmentation or a higher quota.
-        let has_remedy = plan.is_open(Mechanism::Operation) || updates(plan).next().is_some();
+        let has_remedy = plan.is_unfinished(Mechanism::Operation) || updates(plan).next().is_some();
         let cause = "etcd rejects writes: see the condition Writable";
         if !has_remedy && let Some(stall) = Stall::find_alarm(observed, cause) {
             return found(Reason::NotWritable, stall);

@@ -496,7 +496,7 @@ fn quorum_loss_annotation_is_used_once() {
 #[test]
 fn members_without_pods_are_given_up_with_namespace() {
     let mut world = joined();
-    world.namespace_ends = true;
+    world.is_namespace_terminating = true;
     world.pods.remove(1);
     for (at, name) in [(1, "main-2"), (0, "main-0")] {
         assert_eq!(asked_to_leave(&world).as_deref(), Some(name));
@@ -514,7 +514,7 @@ fn members_without_pods_are_given_up_with_namespace() {
 fn deleted_namespace_never_waits_without_a_way_out() {
     for node in [None, Some("node-1")] {
         let mut world = joined();
-        world.namespace_ends = true;
+        world.is_namespace_terminating = true;
         for pod in &mut world.pods {
             stop(pod, ReportState::Missing);
             pod.node = node.map(str::to_owned);
@@ -527,7 +527,7 @@ fn deleted_namespace_never_waits_without_a_way_out() {
 
 #[test]
 fn source_in_the_deleted_namespace_is_not_protected() {
-    for (host, namespace_ends, is_given_up) in [
+    for (host, is_namespace_terminating, is_given_up) in [
         ("src-0.src.shop.svc", true, true),
         ("src-0.src.shop.svc.cluster.local", true, true),
         ("src-0.src.shop.svc", false, false),
@@ -537,7 +537,7 @@ fn source_in_the_deleted_namespace_is_not_protected() {
         ("10.0.0.1", true, false),
     ] {
         let mut world = joined();
-        world.namespace_ends = namespace_ends;
+        world.is_namespace_terminating = is_namespace_terminating;
         let join = world.etcd.status.bootstrap_with_existing_cluster.as_mut().unwrap();
         join.members[0].peer_urls = vec![format!("http://{host}:2380")];
         for pod in &mut world.pods {
@@ -642,13 +642,13 @@ fn deletion_tries_a_pod_before_it_changes_the_template() {
 fn clusters_outlive_crd_until_deletion_is_confirmed() {
     for mut world in [joined(), at_rest(&three())] {
         world.etcd.is_terminating = true;
-        world.definition_ends = true;
+        world.is_crd_terminating = true;
         assert_eq!(world.decide().writes, []);
 
         let advice = "annotate crd etcds.druid.gardener.cloud etcd-warden.dev/allow-deletion=true";
         world.assert_condition("Left", "False", advice);
 
-        world.definition_ends = false;
+        world.is_crd_terminating = false;
         assert_ne!(world.decide().writes, []);
     }
 }

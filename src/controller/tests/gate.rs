@@ -131,7 +131,7 @@ fn remedies_of_a_full_database_wait_for_no_joiner() {
     let present = set["spec"]["template"]["metadata"]["annotations"][CONFIG_HASH].clone();
     world.pods[1].revision = "main-old".to_owned();
     for (hash, restarts) in [(present, false), (json!("of a lower quota"), true)] {
-        world.pods[1].outdated =
+        world.pods[1].outdated_object =
             Some(to_whole(&json!({"metadata": {"annotations": {CONFIG_HASH: hash}}})));
         assert_eq!(is_restart(&world.settle()), restarts);
     }

@@ -143,7 +143,7 @@ fn source_outlasts_a_joiner_in_its_deleted_namespace() {
     for (namespace, is_deleted) in [("shop", false), ("elsewhere", true)] {
         let mut world = shared_with(4);
         world.etcd.is_terminating = true;
-        world.namespace_ends = true;
+        world.is_namespace_terminating = true;
         world.related_etcds = vec![RelatedEtcd {
             namespace: namespace.to_owned(),
             is_joiner: true,

@@ -230,7 +230,7 @@ fn source_is_ignored_for_good_once_only_other_etcds_remain() {
 
     world.settle();
     world.pods.iter_mut().for_each(|pod| report_mut(pod).members.clear());
-    assert!(shape(Observed::new(world.clone())).target.has_source_left);
+    assert!(shape(Observed::new(world.clone())).target.ignores_source_endpoints);
 }
 
 #[test]
@@ -253,7 +253,7 @@ fn source_counts_while_no_member_list_shows_that_it_has_left() {
     world.etcd.status.other_voters.clear();
     world.pods.iter_mut().for_each(|pod| report_mut(pod).members.clear());
 
-    assert_eq!(shape(Observed::new(world.clone())).target.others.all, 1);
+    assert_eq!(shape(Observed::new(world.clone())).target.others.voters, 1);
 }
 
 #[test]

@@ -48,7 +48,7 @@ fn pods_are_replaced_one_at_a_time_and_the_leader_last() {
 #[test]
 fn rollout_waits_if_quorum_is_at_risk() {
     let cases: [(&str, Change); 9] = [
-        ("the namespace is being deleted", |world| world.namespace_ends = true),
+        ("the namespace is being deleted", |world| world.is_namespace_terminating = true),
         ("main-1 is not ready", |world| {
             (world.pods[1].is_ready, world.pods[1].revision) = (false, TEMPLATE.to_owned());
         }),

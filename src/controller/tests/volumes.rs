@@ -172,7 +172,7 @@ fn resized(resources: &Value, change: Edit) -> World {
     change(&mut pod);
 
     for member in &mut world.pods {
-        (member.revision, member.outdated) = ("main-old".to_owned(), Some(to_whole(&pod)));
+        (member.revision, member.outdated_object) = ("main-old".to_owned(), Some(to_whole(&pod)));
     }
 
     world.etcd.spec.etcd.resources = serde_json::from_value(resources.clone()).unwrap();
@@ -181,7 +181,7 @@ fn resized(resources: &Value, change: Edit) -> World {
 }
 
 fn edit(world: &mut World, ordinal: usize, change: impl FnOnce(&mut Value)) {
-    let pod = world.pods[ordinal].outdated.as_mut().unwrap();
+    let pod = world.pods[ordinal].outdated_object.as_mut().unwrap();
     let mut changed = pod.to_json();
     change(&mut changed);
     *pod = to_whole(&changed);

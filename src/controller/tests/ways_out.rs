@@ -128,7 +128,7 @@ fn only_lasting_edits_name_the_manifest() {
 
     let mut etcd = etcd(&three());
     let names_manifest = |etcd: &Etcd, edit| {
-        let way_out = WayOut::edit(etcd, edit).saying("Do it").after("So: ");
+        let way_out = WayOut::edit(etcd, edit).saying("Do it").with_preface("So: ");
         way_out.to_string().matches("manifest").count()
     };
     assert_eq!(names_manifest(&etcd, Edit::Scale(5)), 1);

@@ -87,7 +87,7 @@ impl Stall {
     /// Returns the stall for a pod that is kept because its replacement couldn't be created.
     pub(crate) fn from_no_successor(observed: &Observed, error: &NoSuccessor) -> Self {
         let preface = format!("{} isn't deleted, since it wouldn't return: ", error.pod);
-        Self::from_pod_blocker(observed, &error.blocker).after(&preface)
+        Self::from_pod_blocker(observed, &error.blocker).with_preface(&preface)
     }
 
     pub(crate) fn from_risk(observed: &Observed, risk: &DataRisk) -> Self {

@@ -104,7 +104,7 @@ impl Stall {
             WayOut::repair(DIFFERENT_DATA)
         } else if !observed.inputs.has_alarm(NOSPACE) {
             return None;
-        } else if observed.target.others.all > 0 {
+        } else if observed.target.others.voters > 0 {
             // The full database may be another owner's, to which `spec.etcd.quota` doesn't apply.
             WayOut::repair(Cause::Manual("database-full.md"))
         } else {
@@ -240,8 +240,9 @@ fn find_cause_of_unavailability(observed: &Observed) -> Option<Cause> {
 /// manifest may still name the source of a migration that has ended.
 fn for_ended_migration(observed: &Observed, pod: &Pod) -> Option<WayOut> {
     let etcd = &observed.inputs.etcd;
-    let has_never_joined =
-        observed.inputs.is_joining() && observed.record.is_none() && etcd.status.members.is_empty();
+    let has_never_joined = observed.inputs.is_joining()
+        && observed.cluster_record.is_none()
+        && etcd.status.members.is_empty();
     let is_cut_off = pod.wait_reason() == Some(WaitReason::Unreachable);
     if !has_never_joined || !is_cut_off || backup_store(etcd).is_err() {
         return None;
@@ -269,7 +270,7 @@ fn find_own_blocker(observed: &Observed, pod: &Pod, cause: &str) -> Option<Stall
 /// `change::returning` advises on the volume.
 fn for_volume_lost_in_join(observed: &Observed, pod: &Pod) -> Option<WayOut> {
     let inputs = &observed.inputs;
-    let is_joining = inputs.is_joining() && observed.record.is_none();
+    let is_joining = inputs.is_joining() && observed.cluster_record.is_none();
     if !is_joining || !inputs.has_lost_volume(pod) || inputs.may_only_lack_room(pod) {
         return None;
     }
@@ -281,7 +282,7 @@ fn for_volume_lost_in_join(observed: &Observed, pod: &Pod) -> Option<WayOut> {
             && pod.probe().is_none_or(|probe| probe.is_voter)
     };
     let own_voters = inputs.pods.iter().filter(may_vote);
-    let voters = observed.target.others.all + own_voters.clone().count();
+    let voters = observed.target.others.voters + own_voters.clone().count();
     let lost = own_voters.filter(|pod| inputs.has_lost_volume(pod)).count();
 
     // Advise a new volume only if the other voters are a quorum, which an empty member needs to
@@ -327,7 +328,7 @@ fn for_pod_without_agent(observed: &Observed, pod: &Pod) -> WayOut {
         let request = claim.describe_request();
         // Before there is a cluster, the controller can create the PVC again from a corrected spec,
         // unless the PVC names a volume or a snapshot.
-        let or_correct = if observed.record.is_none() && !claim.has_origin {
+        let or_correct = if observed.cluster_record.is_none() && !claim.has_origin {
             ". Or correct spec.storageCapacity, or spec.storageClass with spec.replaceVolumes: true"
         } else {
             ""

@@ -35,7 +35,7 @@ impl OtherCopy {
             Some(Volume::Unreadable(_)) if pod.stamp().volume.is_foreign => false,
             // The volume can't tell whose data it has. If `status.members` lists the pod's member,
             // that member has been in this cluster, so take the data to be this cluster's.
-            Some(Volume::Unreadable(_)) | None => observed.inputs.lists(pod),
+            Some(Volume::Unreadable(_)) | None => observed.inputs.is_listed_in_status(pod),
         };
         is_served.then_some(Self(()))
     }
@@ -57,7 +57,7 @@ impl OtherCopy {
         // It takes two voters to outvote a third. Only this Etcd's voters are counted, which shows
         // no majority in a cluster that also has voters of other owners.
         let own_voters = inputs.pods.iter().filter(|pod| pod.is_voter()).count();
-        let is_shared = observed.target.others.all > 0;
+        let is_shared = observed.target.others.voters > 0;
         if are_several_blamed || own_voters < 3 || is_shared {
             return None;
         }

@@ -11,7 +11,7 @@ use crate::controller::etcd::Etcd;
 pub(crate) struct WayOut {
     action: Action,
     /// A step that must be done first, or `""`. `instruction` begins with a copy of this text,
-    /// which `saying` and `after` keep in front.
+    /// which `saying` and `with_preface` keep in front.
     preparation: String,
     instruction: String,
     command: Option<String>,
@@ -49,7 +49,7 @@ impl WayOut {
     }
 
     /// Puts a text before the instruction.
-    pub(crate) fn after(mut self, preface: &str) -> Self {
+    pub(crate) fn with_preface(mut self, preface: &str) -> Self {
         self.instruction.insert_str(self.preparation.len(), preface);
         self
     }
@@ -121,7 +121,7 @@ impl Stall {
     }
 
     /// Puts a text before the cause.
-    pub(crate) fn after(mut self, preface: &str) -> Self {
+    pub(crate) fn with_preface(mut self, preface: &str) -> Self {
         self.0.cause.insert_str(0, preface);
         self.0.message.insert_str(0, preface);
         self

@@ -12,8 +12,8 @@ use super::labels::is_well_known_label;
 use crate::base::text::key_names::names_credential;
 use crate::base::text::placeholder::find_unfilled;
 use crate::base::util::credentials::{
-    FieldKind, REMOVED, find_labelled_value, has_only_words, is_mark, is_mistyped_address,
-    is_ordinary_mistake, is_plain_url, without_url_credentials,
+    FieldKind, REMOVED, find_labelled_value, has_only_words, is_mistyped_address,
+    is_ordinary_mistake, is_plain_url, is_removal_marker, without_url_credentials,
 };
 use crate::etcd::image::{ImageError, after_login, check_image, is_image};
 use crate::etcd::json::audit::Content;
@@ -23,7 +23,7 @@ impl Content {
     /// Returns a string of this content with `mark` in the place of what may be a credential.
     pub(crate) fn filter(self, text: &str, mark: &str) -> Option<String> {
         let clean = match self {
-            _ if text.is_empty() || is_mark(text) => return None,
+            _ if text.is_empty() || is_removal_marker(text) => return None,
             Self::Url if is_plain_url(text) || is_url_template(text) => return None,
             Self::Any if is_plain_path(text) => return None,
             Self::Url => filter_text(text, FieldKind::Url, mark),
@@ -153,7 +153,7 @@ pub(crate) fn is_plain_path(text: &str) -> bool {
 /// Filters the key of a map, or the name of an unknown field. YAML reads a mistyped `NAME=VALUE` or
 /// `NAME:VALUE` as one key. Such a key keeps its `NAME`, and loses its `VALUE`.
 pub(crate) fn filter_key(key: &str) -> Option<String> {
-    if is_plain_path(key) || is_mark(key) || is_ordinary_mistake(key) {
+    if is_plain_path(key) || is_removal_marker(key) || is_ordinary_mistake(key) {
         return None;
     }
 

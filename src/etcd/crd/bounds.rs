@@ -17,7 +17,7 @@ pub struct Bound {
     /// stands for the items of a list, and `{}` for the values of a map.
     pub path: &'static str,
     /// The CRDs that contain the constraint.
-    pub stands: In,
+    pub variants: In,
     /// The rule of the catalogue that checks the same, if any.
     pub rule: Option<&'static str>,
     /// The constraint.
@@ -79,7 +79,7 @@ impl Keyword {
 pub(super) fn apply(schema: &mut Value, strength: Strength) -> Result<(), SchemaPathError> {
     let periods = declared().iter().filter(|field| field.check.is_some_and(is_period_check));
     let all = BOUNDS.iter().copied().chain(periods.map(|field| full(&field.path, PERIOD_LENGTH)));
-    for bound in all.filter(|bound| bound.stands.applies_to(strength)) {
+    for bound in all.filter(|bound| bound.variants.applies_to(strength)) {
         for (keyword, value) in bound.keyword.keywords() {
             node::set(schema, bound.path, keyword, value)?;
         }
@@ -104,28 +104,28 @@ const fn is_period_check(check: ValueCheck) -> bool {
 
 /// Returns a constraint of the full CRD that checks the same as a rule.
 const fn rule(path: &'static str, rule: &'static str, keyword: Keyword) -> Bound {
-    Bound { path, stands: In::Full, rule: Some(rule), keyword }
+    Bound { path, variants: In::Full, rule: Some(rule), keyword }
 }
 
 /// Returns a constraint of both CRDs that no rule checks.
 const fn always(path: &'static str, keyword: Keyword) -> Bound {
-    Bound { path, stands: In::Both, rule: None, keyword }
+    Bound { path, variants: In::Both, rule: None, keyword }
 }
 
 /// Returns a constraint of the full CRD that limits the cost of CEL expressions.
 const fn full(path: &'static str, keyword: Keyword) -> Bound {
-    Bound { path, stands: In::Full, rule: None, keyword }
+    Bound { path, variants: In::Full, rule: None, keyword }
 }
 
 /// Returns a constraint of the structural CRD only.
 const fn structural(path: &'static str, keyword: Keyword) -> Bound {
-    Bound { path, stands: In::Structural, rule: None, keyword }
+    Bound { path, variants: In::Structural, rule: None, keyword }
 }
 
 /// Returns a constraint of both CRDs that checks the same as a rule. The structural CRD needs the
 /// constraint too, to limit the cost of CEL expressions.
 const fn rule_in_both(path: &'static str, rule: &'static str, keyword: Keyword) -> Bound {
-    Bound { path, stands: In::Both, rule: Some(rule), keyword }
+    Bound { path, variants: In::Both, rule: Some(rule), keyword }
 }
 
 use Keyword::{

@@ -143,7 +143,7 @@ impl Enforcement {
         Self {
             schema: checks_types || BOUNDS.iter().any(|bound| bound.rule == Some(rule)),
             cel: of_rule.peek().is_some(),
-            structural: of_rule.any(|validation| validation.stands == In::Both),
+            structural: of_rule.any(|validation| validation.variants == In::Both),
         }
     }
 }

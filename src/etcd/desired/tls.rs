@@ -140,16 +140,15 @@ impl<'a> Desired<'a> {
         }
     }
 
-    /// Whether the controller's CA issues the certificates of a port. "Own" means the controller's
-    /// here, unlike in [`TlsSource::Own`].
-    pub(crate) fn has_own_ca(self, port: Port) -> bool {
+    /// Whether the controller's CA issues the certificates of a port.
+    pub(crate) fn uses_controller_ca(self, port: Port) -> bool {
         matches!(self.issuer(port), Some((Issuer::Controller, _)))
     }
 
     /// Whether the controller decides which CAs the members trust at a port. For peers it does so
     /// under cert-manager too, in [`OwnSecret::PeerBundle`].
     pub(crate) fn has_own_bundle(self, port: Port) -> bool {
-        self.has_own_ca(port) || (port == Port::Peers && self.issuer(port).is_some())
+        self.uses_controller_ca(port) || (port == Port::Peers && self.issuer(port).is_some())
     }
 
     /// Whether members accept a peer's certificate regardless of its SANs.

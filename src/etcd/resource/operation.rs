@@ -237,7 +237,7 @@ impl Operation {
     }
 
     /// Sets the operation's message, shortened and escaped.
-    pub(crate) fn say(&mut self, message: &str) {
+    pub(crate) fn set_message(&mut self, message: &str) {
         self.message = escaped(&shortened(message, MESSAGE_MAX));
     }
 

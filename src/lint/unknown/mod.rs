@@ -92,7 +92,8 @@ impl<'v> Unknowns<'v> {
         let reads = reads::list_read_paths(finding);
 
         let is_cause = |unknown: &&UnknownValue<'_>| {
-            (is_at_field(unknown, finding.written_field(), is_change) || is_read(unknown, &reads))
+            (is_at_field(unknown, finding.unfiltered_field(), is_change)
+                || is_read(unknown, &reads))
                 && !self.is_independent(finding, unknown)
         };
         if let Some(new) = self.new.iter().find(is_cause) {

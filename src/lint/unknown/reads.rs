@@ -5,7 +5,7 @@ use crate::rules::Finding;
 
 /// Returns the paths of the other fields that a finding depends on.
 pub(super) fn list_read_paths(finding: &Finding) -> Vec<String> {
-    finding.reads.iter().map(|path| resolve_path(finding.written_field(), path)).collect()
+    finding.input_fields.iter().map(|path| resolve_path(finding.unfiltered_field(), path)).collect()
 }
 
 fn resolve_path(field: &str, path: &str) -> String {

@@ -435,7 +435,7 @@ impl Agent {
             peers: Vec::new(),
             controller_view: view,
             unanswered_for,
-            patience: PATIENCE,
+            progress_timeout: PATIENCE,
         };
 
         let removed =
@@ -537,7 +537,7 @@ impl Agent {
             siblings.push(Sibling::new(&config.pod(other), report));
         }
 
-        let reported: Option<SeenStarts> = own.report.as_ref().and_then(Report::seen);
+        let reported: Option<SeenStarts> = own.report.as_ref().and_then(Report::seen_starts);
         Ok(ControllerView {
             formed,
             permit: own.permit,

@@ -43,11 +43,11 @@ impl Agent {
     /// Watches etcd until it ends.
     pub(super) async fn supervise(&mut self, facts: &Facts, mut record: Record) -> Option<Blocker> {
         let mut learner = Learner::default();
-        let mut is_unconfirmed = facts.controller_view.is_err();
+        let mut needs_succession_check = facts.controller_view.is_err();
         loop {
             pause().await;
-            if is_unconfirmed && !self.is_mute() {
-                is_unconfirmed = false;
+            if needs_succession_check && !self.is_mute() {
+                needs_succession_check = false;
                 self.learn_of_source();
             }
             if !self.world.borrow().running.contains_key(&self.volume) {
@@ -311,7 +311,8 @@ impl Agent {
     /// Carries out a task. The probes don't notice that a member defragments, since that is often
     /// over too soon.
     async fn carry_out(&mut self, log: Log, TaskRequest { request_id, task }: TaskRequest) {
-        if task.is_comparison() || self.report.as_ref().unwrap().result_of(&request_id).is_some() {
+        if task.reports_in_stamp() || self.report.as_ref().unwrap().result_of(&request_id).is_some()
+        {
             return;
         }
 
@@ -417,7 +418,7 @@ impl Agent {
         let blocker = match self.list_members(log) {
             Ok(live) if live.cluster == log.cluster => {
                 self.endpoints.asks_source &= has_other_members(config, &live);
-                self.hold_vote(log, &live);
+                self.update_outvoted_members(log, &live);
                 self.report_hash_check(config, &live);
                 self.report.as_mut().unwrap().members =
                     live.members.iter().map(Listed::from).collect();

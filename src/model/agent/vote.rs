@@ -11,7 +11,7 @@ use crate::agent::volume::record::Record;
 use crate::base::member::{Config, MemberId};
 
 impl Agent {
-    pub(super) fn hold_vote(&mut self, log: Log, live: &Live) {
+    pub(super) fn update_outvoted_members(&mut self, log: Log, live: &Live) {
         let world = self.world.borrow();
         if !world.upkeep.wrong_data.is_present() || world.lacks("vote") {
             return;

@@ -39,7 +39,7 @@ pub(super) fn name_snapshot(
     taken: i64,
 ) -> [String; 2] {
     let index = RaftIndex(index);
-    let full = Full { at_least: index, at_most: index, revision, taken: at(taken) };
+    let full = Full { min_index: index, max_index: index, revision, taken: at(taken) };
     [full.snapshot_name(), full.name(directory)]
 }
 

@@ -37,12 +37,13 @@ const BYTE_DIVISORS: &[&str] =
 /// reference may name, besides single labels and annotations.
 pub(crate) fn check(source: &JsonNode<'_, '_>, fields: &[&'static str], report: &mut Report) {
     let field = source.field("fieldRef");
-    report.add(field.given("apiVersion").check_word(&["v1"]));
-    report.add(check_field_path(&field.given("fieldPath"), fields));
+    report.add(field.non_empty_field("apiVersion").check_word(&["v1"]));
+    report.add(check_field_path(&field.non_empty_field("fieldPath"), fields));
 
     let reference = source.field("resourceFieldRef");
-    report.add(reference.given("containerName").check_word(&[CONTAINER, BACKUP_CONTAINER]));
-    let resource = reference.given("resource");
+    report
+        .add(reference.non_empty_field("containerName").check_word(&[CONTAINER, BACKUP_CONTAINER]));
+    let resource = reference.non_empty_field("resource");
     if resource.fails(is_resource) {
         let fix =
             phrase!("write one such as {} or {}", choice("limits.memory"), choice("requests.cpu"));
@@ -50,8 +51,8 @@ pub(crate) fn check(source: &JsonNode<'_, '_>, fields: &[&'static str], report: 
     }
 
     let is_cpu = resource.text().ends_with("cpu");
-    if let Some(finding) = check_divisor(&reference.given("divisor"), is_cpu) {
-        report.add(finding.reads(&["../resource"]));
+    if let Some(finding) = check_divisor(&reference.non_empty_field("divisor"), is_cpu) {
+        report.add(finding.with_input_fields(&["../resource"]));
     }
 }
 

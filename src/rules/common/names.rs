@@ -46,7 +46,7 @@ pub(crate) fn check_member_name(
             ),
             _ => "write which member the URLs belong to".into(),
         };
-        return Some(required(field).fix(fix).reads(&[NAME]));
+        return Some(required(field).fix(fix).with_input_fields(&[NAME]));
     }
 
     let own = own?;
@@ -67,7 +67,9 @@ pub(crate) fn check_member_name(
     let Some(ordinal) = own.ordinal(name) else {
         let why = explain_unknown_member(own, replicas);
         let finding = invalid(field, name).explain(adapt_to_external(why));
-        return Some(finding.depends_on(own).related_to(MEMBER_NAME_PREFIX).reads(&[NAME]));
+        return Some(
+            finding.depends_on(own).related_to(MEMBER_NAME_PREFIX).with_input_fields(&[NAME]),
+        );
     };
     // A hibernated Etcd has 0 replicas, and keeps the entries of its members.
     if replicas <= 0 || ordinal < replicas.unsigned_abs() {
@@ -82,7 +84,7 @@ pub(crate) fn check_member_name(
     );
     let why = InputFinding::new(problem, "remove the entry, or raise spec.replicas");
     let finding = invalid(field, name).explain(adapt_to_external(why));
-    Some(finding.depends_on(replicas).related_to(REPLICAS).reads(&[NAME]))
+    Some(finding.depends_on(replicas).related_to(REPLICAS).with_input_fields(&[NAME]))
 }
 
 fn explain_unknown_member(own: MemberNames<'_>, replicas: i64) -> InputFinding {

@@ -32,7 +32,7 @@ impl JsonNode<'_, '_> {
 
     /// Begins a finding if the node is an object in which a field is absent or empty.
     pub(crate) fn lacks(&self, name: &'static str) -> Option<FindingDraft> {
-        let field = self.given(name);
+        let field = self.non_empty_field(name);
         let is_missing = !field.is_set() || field.is_empty_list();
         (self.value.is_object() && is_missing).then(|| required(field.path))
     }

@@ -106,7 +106,7 @@ fn drops_tls(text: &str, why: &InputFinding) -> bool {
 /// are a source's, their port has no TLS, and the join isn't complete.
 fn fix_with_tls(view: &View<'_>, kind: UrlKind) -> Option<Phrase> {
     let tls = view.tls(kind.port());
-    if !kind.is_source() || tls.is_on != Some(false) || view.is_complete() {
+    if !kind.is_source() || tls.is_on != Some(false) || view.is_join_complete() {
         return None;
     }
 
@@ -127,7 +127,7 @@ pub(crate) fn check_scheme(
     report: &mut Report,
 ) {
     let Some(has_tls) = tls.is_on else { return };
-    let reads: &[&str] = if kind.are_for_clients() {
+    let input_fields: &[&str] = if kind.are_for_clients() {
         &[CLIENT_TLS, ISSUED, CLIENT_AUTO_TLS, PLAIN_CLIENTS]
     } else {
         &[PEER_TLS, ISSUED, PEER_AUTO_TLS]
@@ -177,7 +177,9 @@ pub(crate) fn check_scheme(
             phrase!("write {}", advised)
         };
         let finding = invalid(&url.place, url.text).because(problem).fix(fix);
-        report.add(finding.depends_on(has_tls).related_to(tls.field()).reads(reads));
+        report.add(
+            finding.depends_on(has_tls).related_to(tls.field()).with_input_fields(input_fields),
+        );
     }
 }
 

@@ -57,7 +57,7 @@ pub(super) fn adapt_to_update(found: &mut Findings, change: &Change<'_>) {
             fix_for_ratcheted(finding, change).map(Phrase::from)
         } else if finding.prefers_stored_value {
             advise_stored_value(&finding.field, change)
-        } else if change.old.is_complete() && is_within(&finding.field, BOOTSTRAP) {
+        } else if change.old.is_join_complete() && is_within(&finding.field, BOOTSTRAP) {
             fix_after_join(finding, change)
         } else {
             None

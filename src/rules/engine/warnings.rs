@@ -96,10 +96,9 @@ impl PreexistingWarnings {
 
     fn contains(&self, warning: &Finding) -> bool {
         let key = warning.warning_key();
-        let is_unchanged = self
-            .unchanged
-            .iter()
-            .any(|old| old.written_field() == warning.written_field() && old.warning_key() == key);
+        let is_unchanged = self.unchanged.iter().any(|old| {
+            old.unfiltered_field() == warning.unfiltered_field() && old.warning_key() == key
+        });
         is_unchanged || (self.keeps_size && warning.field == REPLICAS)
     }
 }
@@ -138,7 +137,7 @@ impl Findings {
 
     /// If the findings reject the request, removes what doesn't apply to a rejected request: the
     /// overrides, the warnings about its effects, and advice that contradicts the rejection.
-    pub(crate) fn enforce(&mut self) {
+    pub(crate) fn prune_if_rejected(&mut self) {
         if !self.rejects() {
             return;
         }

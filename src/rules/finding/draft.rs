@@ -26,14 +26,14 @@ impl FindingDraft {
         // Writing to a string can't fail.
         let _ = write!(path, "{field}");
 
-        let (field, written_field) = filter_field(path);
+        let (field, unfiltered_field) = filter_field(path);
         Self(Finding {
             // The report sets the id and the level of the rule that adds the finding.
             id: "",
             origin: FindingOrigin::Rule,
             level: RuleLevel::Reject,
             field,
-            written_field,
+            unfiltered_field,
             cause,
             value: shown,
             problem: Phrase::default(),
@@ -43,7 +43,7 @@ impl FindingDraft {
             needs_string: false,
             prefers_stored_value: false,
             fix_if_kept: None,
-            reads: &[],
+            input_fields: &[],
             related: None,
             found_at: None,
             names_field: false,

@@ -37,7 +37,7 @@ impl Findings {
 impl Finding {
     /// Removes from the message what may be a credential.
     pub(crate) fn filter_quotes(&mut self) {
-        let field = self.written_field.as_deref().unwrap_or(&self.field);
+        let field = self.unfiltered_field.as_deref().unwrap_or(&self.field);
         let is_at_key = self.is_at_key;
         self.hides_value |= self.value.replace_quotes(|quote| match quote.text {
             Some(key) if is_at_key => filter_key(key).map(|clean| quote.show(&clean)),
@@ -68,8 +68,9 @@ fn filter_value(content: Option<Content>, text: &str, quote: Quote<'_>) -> Optio
     }
 
     // A finding about a whole object shows the name of that object.
-    let content = content.unwrap_or(if quote.has_marks { OBJECT_NAME } else { Content::Unknown });
-    if !quote.has_marks {
+    let content =
+        content.unwrap_or(if quote.has_quotation_marks { OBJECT_NAME } else { Content::Unknown });
+    if !quote.has_quotation_marks {
         if let Some(string) = text.strip_prefix('"').and_then(|rest| rest.strip_suffix('"')) {
             let clean = content.filter(string, REMOVED)?;
             return Some(quote.show(&format!("\"{clean}\"")));
@@ -90,7 +91,7 @@ fn describe_neutrally(quote: Quote<'_>) -> String {
 
     let text = quote.text.unwrap_or_default();
     let Some(scheme) = ["https://", "http://"].into_iter().find(|it| text.starts_with(it)) else {
-        return if quote.has_marks { "a valid value" } else { "NAME" }.to_owned();
+        return if quote.has_quotation_marks { "a valid value" } else { "NAME" }.to_owned();
     };
     // Any other port than etcd's usual ones may be a part of the removed value.
     let port = [":2379", ":2380"].into_iter().find(|port| text.ends_with(port));

@@ -46,7 +46,7 @@ pub(crate) struct Finding {
     /// Kubernetes field path, without the credentials in a key.
     pub(crate) field: String,
     /// The original path, if a possible credential was removed from `field`.
-    written_field: Option<String>,
+    unfiltered_field: Option<String>,
     pub(crate) cause: Cause,
     /// The value as the message shows it. Empty if the message shows no value.
     pub(crate) value: Phrase,
@@ -71,7 +71,7 @@ pub(crate) struct Finding {
     ///
     /// `./` is the finding's field and `../` its parent. `[*]` is each item, and `.**` everything
     /// within.
-    pub(crate) reads: &'static [&'static str],
+    pub(crate) input_fields: &'static [&'static str],
     /// The other field of a rule about two fields. If an edit of that field is rejected, this
     /// finding isn't reported as a second mistake.
     pub(crate) related: Option<&'static str>,
@@ -120,8 +120,8 @@ impl Finding {
 
     /// Returns the field path with its whole key, to compare findings and to find the field. No
     /// output may show it.
-    pub(crate) fn written_field(&self) -> &str {
-        self.written_field.as_deref().unwrap_or(&self.field)
+    pub(crate) fn unfiltered_field(&self) -> &str {
+        self.unfiltered_field.as_deref().unwrap_or(&self.field)
     }
 
     /// Says that the mistake is in the key of the field.
@@ -130,7 +130,7 @@ impl Finding {
     }
 
     /// Makes a warning reject an Etcd of our controller, unless the administrator sets its level.
-    pub(super) fn unsafe_if(self, is_unsafe: bool) -> Self {
+    pub(super) fn rejects_under_controller_if(self, is_unsafe: bool) -> Self {
         Self { is_unsafe, ..self }
     }
 
@@ -153,8 +153,8 @@ impl Finding {
 
     /// Names the other fields that the finding depends on.
     /// `PLACEHOLDER_CHANCE=1 cargo test --test webhook any_field` finds missing ones.
-    pub(super) fn reads(self, fields: &'static [&'static str]) -> Self {
-        Self { reads: fields, ..self }
+    pub(super) fn with_input_fields(self, fields: &'static [&'static str]) -> Self {
+        Self { input_fields: fields, ..self }
     }
 
     /// Says that the finding is about a second field too.
@@ -187,7 +187,7 @@ impl Finding {
     pub(super) fn warning_key(&self) -> WarningKey<'_> {
         WarningKey {
             id: self.id,
-            field: self.names_field.then_some(self.written_field()),
+            field: self.names_field.then_some(self.unfiltered_field()),
             value: self.value.as_str(),
             problem: self.problem.as_str(),
         }
@@ -206,7 +206,7 @@ impl Finding {
     pub(crate) fn move_to(&mut self, field: &str) {
         if self.field != field {
             self.found_at = Some(std::mem::replace(&mut self.field, field.to_owned()));
-            self.written_field = None;
+            self.unfiltered_field = None;
         }
     }
 }

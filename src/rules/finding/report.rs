@@ -84,7 +84,7 @@ impl Report {
             return;
         }
 
-        let identity = finding.identity.hash_with(finding.id, finding.written_field());
+        let identity = finding.identity.hash_with(finding.id, finding.unfiltered_field());
         self.identities.push(identity);
         if let Some(remaining @ 1..) = self.tolerated.get_mut(&identity) {
             *remaining -= 1;

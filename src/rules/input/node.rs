@@ -24,7 +24,7 @@ impl<'v> JsonNode<'_, 'v> {
     }
 
     /// Returns a field, or `null` for an empty string, which Kubernetes treats as absent.
-    pub(crate) fn given(&self, name: &'static str) -> JsonNode<'_, 'v> {
+    pub(crate) fn non_empty_field(&self, name: &'static str) -> JsonNode<'_, 'v> {
         let field = self.field(name);
         if field.value == "" { JsonNode { value: &Value::Null, ..field } } else { field }
     }

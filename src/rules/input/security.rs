@@ -53,7 +53,7 @@ impl<'a> View<'a> {
     }
 
     /// Returns the TLS of a port under etcd-druid, which ignores `spec.security`.
-    pub(crate) fn own_tls(&self, port: Port) -> TlsUse {
+    pub(crate) fn tls_under_druid(&self, port: Port) -> TlsUse {
         self.tls_with(port, None)
     }
 

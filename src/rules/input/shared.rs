@@ -17,11 +17,11 @@ use crate::etcd::{
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct SharedCluster {
     /// Number of other members that aren't known to be stopped: a source's, and also the joiners'.
-    pub(crate) sources: usize,
+    pub(crate) running_others: usize,
     /// Number of other members whose Etcds are hibernated. They still count in the quorum.
     pub(crate) stopped: usize,
-    /// Number of this Etcd's own members, even if it is itself the source.
-    pub(crate) targets: usize,
+    /// Number of this Etcd's own members.
+    pub(crate) own_members: usize,
     /// Whom the other members belong to.
     pub(crate) others: OtherVoters,
     /// Whether the real numbers are uncertain, and these are the worst case for the quorum.
@@ -53,10 +53,10 @@ impl SharedCluster {
             own_join?
         };
 
-        // The source's members whose Etcd is hibernated move from `sources` to `stopped`.
+        // The source's members whose Etcd is hibernated move from `running_others` to `stopped`.
         let hibernated = if own_join.is_some() { view.hibernated_sources } else { 0 };
-        shared.stopped += hibernated.min(shared.sources);
-        shared.sources = shared.sources.saturating_sub(hibernated);
+        shared.stopped += hibernated.min(shared.running_others);
+        shared.running_others = shared.running_others.saturating_sub(hibernated);
         Some(shared)
     }
 
@@ -76,17 +76,17 @@ impl SharedCluster {
             if joiner.is_hibernated {
                 shared.stopped += voters;
             } else {
-                shared.sources += voters;
+                shared.running_others += voters;
             }
 
             // If the joiner lists fewer source members than this Etcd has, the others have left the
             // cluster, or were added after the join. Which of the two isn't known.
-            shared.is_worst_case |= joiner.named_members < shared.targets;
+            shared.is_worst_case |= joiner.named_members < shared.own_members;
         }
         shared
     }
 
-    fn new(view: &View<'_>, sources: usize, others: OtherVoters) -> Self {
+    fn new(view: &View<'_>, running_others: usize, others: OtherVoters) -> Self {
         // After a scale-in or a hibernation, members keep their votes until they have left the
         // cluster.
         let replicas = usize::try_from(view.replicas().unwrap_or(0)).unwrap_or(0);
@@ -94,8 +94,14 @@ impl SharedCluster {
 
         // Until etcd-druid has applied the spec, both of those numbers may be too low.
         let earlier_size = if view.awaits_druid() { known_size(view).members } else { 0 };
-        let targets = listed.max(usize::try_from(earlier_size).unwrap_or(0));
-        Self { sources, stopped: 0, targets, others, is_worst_case: targets > listed }
+        let own_members = listed.max(usize::try_from(earlier_size).unwrap_or(0));
+        Self {
+            running_others,
+            stopped: 0,
+            own_members,
+            others,
+            is_worst_case: own_members > listed,
+        }
     }
 
     /// Returns the shared cluster of an Etcd that has joined a source, or that other Etcds have
@@ -111,7 +117,7 @@ impl SharedCluster {
         }
 
         let have_left = status.sources_left() || are_sources_removed(view);
-        let sources = match status.other_voters.get() {
+        let running_others = match status.other_voters.get() {
             Some(voters) => voters.len(),
             None if have_left => 0,
             None => record.and_then(|record| record.members.get()).map_or(0, Vec::len),
@@ -126,36 +132,36 @@ impl SharedCluster {
             _ if rests_on_record_alone => OtherVoters::PerhapsRemoved,
             _ => OtherVoters::Joined,
         };
-        if sources == 0 {
+        if running_others == 0 {
             return None;
         }
 
-        let shared = Self::new(view, sources, others);
+        let shared = Self::new(view, running_others, others);
         if shared.loses_quorum() || !view.awaits_druid() {
             return Some(shared);
         }
 
         // etcd-druid may be removing the source members that the spec no longer lists, and prunes
         // the record only after the last one. So as few as the spec lists may be left.
-        let staying = view.members.len().clamp(1, sources);
-        let during_removal = Self { sources: staying, is_worst_case: true, ..shared };
+        let staying = view.members.len().clamp(1, running_others);
+        let during_removal = Self { running_others: staying, is_worst_case: true, ..shared };
         Some(if during_removal.loses_quorum() { during_removal } else { shared })
     }
 
     /// Returns the shared cluster of an incomplete join, once the Etcd's status lists members.
     fn while_joining(view: &View<'_>) -> Option<Self> {
-        let targets = view.status().map_or(0, Status::member_count);
-        if !view.is_joining() || targets == 0 {
+        let own_members = view.status().map_or(0, Status::member_count);
+        if !view.is_joining() || own_members == 0 {
             return None;
         }
-        let sources = view.bootstrap()?.members.get().map_or(0, Vec::len);
+        let running_others = view.bootstrap()?.members.get().map_or(0, Vec::len);
         let others = OtherVoters::Joined;
-        Some(Self { sources, stopped: 0, targets, others, is_worst_case: false })
+        Some(Self { running_others, stopped: 0, own_members, others, is_worst_case: false })
     }
 
     /// Returns the numbers for a deletion of the Etcd's whole namespace. The other members in that
-    /// namespace are deleted too, and so count as `targets`. Returns `None` if the whole cluster is
-    /// in the namespace.
+    /// namespace are deleted too, and so count as `own_members`. Returns `None` if the whole
+    /// cluster is in the namespace.
     pub(crate) fn without_namespace(self, view: &View<'_>) -> Option<Self> {
         // `status.otherVoters` has only names, which don't show a namespace.
         if view.status().is_some_and(|status| status.other_voters.is_set()) {
@@ -171,27 +177,32 @@ impl SharedCluster {
         let joiners = view.proved_joiners().filter(|joiner| joiner.namespace == view.namespace);
         inside += joiners.map(|joiner| joiner.voters).sum::<usize>();
 
-        let outside = (self.sources + self.stopped).saturating_sub(inside);
-        let sources = self.sources.saturating_sub(inside);
-        let stopped = outside - sources;
-        (outside > 0).then_some(Self { sources, stopped, targets: self.targets + inside, ..self })
+        let outside = (self.running_others + self.stopped).saturating_sub(inside);
+        let running_others = self.running_others.saturating_sub(inside);
+        let stopped = outside - running_others;
+        (outside > 0).then_some(Self {
+            running_others,
+            stopped,
+            own_members: self.own_members + inside,
+            ..self
+        })
     }
 
     /// Returns half of all voters, rounded down, plus one.
     pub(crate) fn quorum(self) -> usize {
-        usize::midpoint(self.sources + self.stopped, self.targets) + 1
+        usize::midpoint(self.running_others + self.stopped, self.own_members) + 1
     }
 
     /// Whether the cluster keeps its quorum while one more member restarts.
     pub(crate) fn can_spare_a_voter(self) -> bool {
-        self.sources + self.targets > self.quorum()
+        self.running_others + self.own_members > self.quorum()
     }
 
     /// Whether the other members lose their quorum if this Etcd's members stop without leaving the
     /// cluster. If all others are hibernated, the question is whether they have a quorum on waking.
     pub(crate) fn loses_quorum(self) -> bool {
-        let others = if self.sources > 0 { self.sources } else { self.stopped };
-        self.targets > 0 && others < self.quorum()
+        let others = if self.running_others > 0 { self.running_others } else { self.stopped };
+        self.own_members > 0 && others < self.quorum()
     }
 }
 
@@ -205,7 +216,7 @@ fn is_recorded_source(record: Option<&Snapshot<'_>>, voter: &Field<Text<'_>>) ->
 /// itself, and ignores the annotation.
 pub(crate) fn are_sources_gone(view: &View<'_>, operator: Operator) -> bool {
     let is_annotated =
-        operator == Operator::Druid && view.is_complete() && are_sources_removed(view);
+        operator == Operator::Druid && view.is_join_complete() && are_sources_removed(view);
     is_annotated || view.status().is_some_and(Status::sources_left)
 }
 

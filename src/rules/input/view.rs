@@ -364,13 +364,13 @@ impl<'a> View<'a> {
     }
 
     /// Whether the join into the existing cluster is complete.
-    pub(crate) fn is_complete(&self) -> bool {
+    pub(crate) fn is_join_complete(&self) -> bool {
         self.status().is_some_and(Status::bootstrapped)
     }
 
     /// Whether the object joins an existing cluster and the join isn't complete yet.
     pub(crate) fn is_joining(&self) -> bool {
-        self.bootstrap().is_some() && !self.is_complete()
+        self.bootstrap().is_some() && !self.is_join_complete()
     }
 
     /// Returns the peer URLs of the source members, by the member's index.

@@ -49,11 +49,11 @@ pub(super) struct ReviewContext<'a> {
     /// What `/mutate` changes in the object.
     pub(super) patch: Vec<PatchOperation>,
     /// What `/mutate` changes in `metadata.managedFields`, which no audit record has.
-    pub(super) ownership: Vec<PatchOperation>,
+    pub(super) managed_fields_patch: Vec<PatchOperation>,
     /// The warnings that announce `patch`.
     pub(super) patch_warnings: Vec<Finding>,
     /// The stored Etcd that a Scale belongs to, as JSON.
-    pub(super) scaled: Option<Arc<str>>,
+    pub(super) scaled_etcd: Option<Arc<str>>,
 }
 
 impl<'a> ReviewContext<'a> {
@@ -107,9 +107,9 @@ impl<'a> ReviewContext<'a> {
             object_uid: metadata.uid.text().map(str::to_owned),
             generation: metadata.generation.number(),
             patch: Vec::new(),
-            ownership: Vec::new(),
+            managed_fields_patch: Vec::new(),
             patch_warnings: Vec::new(),
-            scaled: None,
+            scaled_etcd: None,
         };
         Ok((request, context))
     }

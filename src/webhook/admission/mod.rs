@@ -40,6 +40,7 @@ mod case;
 mod complete;
 mod compose;
 mod context;
+mod handwritten;
 mod hibernation;
 mod hint;
 pub(crate) mod json;
@@ -59,7 +60,6 @@ mod shape;
 pub(crate) mod stored;
 mod stored_urls;
 mod target;
-mod typed;
 mod validate;
 
 pub use crate::webhook::audit::{
@@ -71,10 +71,10 @@ pub use review::NoReview;
 
 pub(crate) use answer::rejecting_rules;
 pub(crate) use compose::EtcdRequest;
+pub(crate) use handwritten::find_mistyped_status;
 pub(crate) use mutate::rewrite;
 pub(crate) use outcome::{review_with_stored, timed_out};
 pub(crate) use review::{BODY_BYTES, VALUES_MAX, is_manifest};
 pub(crate) use scan::{Neighbours, Scanned};
 pub(crate) use stored::{Asked, Lookup, Stored};
-pub(crate) use typed::find_mistyped_status;
 pub(crate) use validate::{CheckError, check_review, validate_write};

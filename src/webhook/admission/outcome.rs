@@ -135,8 +135,13 @@ fn build_outcome(
     let violations: Vec<PrintedViolation<'_>> =
         findings.violations().map(PrintedViolation::from_finding).collect();
 
-    let patch: Vec<_> =
-        context.patch.iter().chain(&context.ownership).cloned().chain(audit.patch).collect();
+    let patch: Vec<_> = context
+        .patch
+        .iter()
+        .chain(&context.managed_fields_patch)
+        .cloned()
+        .chain(audit.patch)
+        .collect();
     let answer = match (decision, &rejection) {
         (Decision::Rejected, Some(rejection)) => Answer::rejected(&context.name, rejection),
         (Decision::Rejected, None) => Answer::invalid(&context.name, &findings, &violations),

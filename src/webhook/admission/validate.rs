@@ -5,13 +5,13 @@ use super::bare::bare_keys;
 use super::call::Call;
 use super::case::{Case, UpdatePair};
 use super::context::ReviewContext;
+use super::handwritten;
 use super::mutate::{Rewrite, rewrite};
 use super::ownership::move_ownership;
 use super::policy::{Audited, Enforcement, Policy};
 use super::prepare::{is_conflict, prepare};
 use super::review::{Body, NoReview, Request};
 use super::stored::{Stored, look_up_scaled_etcd, validate_scale, with_joins};
-use super::typed;
 use crate::etcd::{LEAVE_FINALIZER, Operator};
 use crate::rules::{self, EffectiveLevels, Finding, Findings, View};
 use crate::webhook::audit::Stage;
@@ -52,7 +52,7 @@ pub(super) fn validate(
     if context.stage == Stage::Mutate {
         let Rewrite { patch, warnings, respelled_endpoints, .. } =
             mutate(&mut case, &context.levels);
-        context.ownership = move_ownership(context.body, &respelled_endpoints);
+        context.managed_fields_patch = move_ownership(context.body, &respelled_endpoints);
         context.patch = patch;
         context.patch_warnings = warnings;
         // The API server rejects an update of an outdated `resourceVersion` itself.
@@ -63,7 +63,7 @@ pub(super) fn validate(
         prepare(&mut case);
     }
     if let Case::UpdateScale(change) = &case {
-        context.scaled = look_up_scaled_etcd(change, &context.namespace, stored)?;
+        context.scaled_etcd = look_up_scaled_etcd(change, &context.namespace, stored)?;
     }
 
     let mut found = run_rules(&case, context, policy, stored)?;
@@ -83,12 +83,12 @@ pub(super) fn validate(
     }
     if policy.enforcement == Enforcement::Deny {
         // If the request is rejected, this drops the warnings about effects that it won't have.
-        found.enforce();
+        found.prune_if_rejected();
     }
 
     // Warnings about the review itself come first: they may explain the other findings, and the
     // last warnings may find no room.
-    found.all.splice(..0, typed::check(&case, context));
+    found.all.splice(..0, handwritten::check(&case, context));
     Ok(found)
 }
 
@@ -120,8 +120,8 @@ fn run_rules(
             check(&rules::Request::UpdateStatus { old: &view(old), new: &view(new) })
         }
         Case::UpdateScale(change) => {
-            let scaled = context.scaled.as_deref();
-            validate_scale(change, &context.namespace, scaled, stored, check)?
+            let scaled_etcd = context.scaled_etcd.as_deref();
+            validate_scale(change, &context.namespace, scaled_etcd, stored, check)?
         }
         Case::Delete(old) => {
             let old = View { is_orphaning: context.is_orphaning, ..view(old) };

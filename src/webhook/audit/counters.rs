@@ -84,7 +84,7 @@ impl Counters {
     }
 
     /// Whether a record failed and hasn't been written since.
-    pub(crate) fn degraded(&self) -> bool {
+    pub(crate) fn has_unwritten_records(&self) -> bool {
         // Two numbers avoid a race that a flag would have: a review that times out could set the
         // flag just after the writer has cleared it, and it would stay set.
         self.last_late.load(Ordering::SeqCst) > self.last_written.load(Ordering::SeqCst)

@@ -183,7 +183,10 @@ mod tests {
         let (sink, end) = Sink::start(Arc::clone(&disk), BOUNDS, Counters::new()).unwrap();
         assert_eq!(sink.write(b"one\n".to_vec(), SOON).await, Ok(()));
         assert_eq!(disk.text(), "one\n");
-        assert_eq!((sink.counters().written.get(), sink.counters().degraded()), (1, false));
+        assert_eq!(
+            (sink.counters().written.get(), sink.counters().has_unwritten_records()),
+            (1, false)
+        );
 
         sink.close();
         assert!(timeout(SOON, end).await.is_ok());
@@ -196,11 +199,11 @@ mod tests {
         disk.full.store(true, Ordering::SeqCst);
         let (sink, _end) = Sink::start(Arc::clone(&disk), BOUNDS, Counters::new()).unwrap();
         assert_eq!(sink.write(b"one\n".to_vec(), SOON).await, Err(SinkError::io));
-        assert!(sink.counters().degraded());
+        assert!(sink.counters().has_unwritten_records());
 
         disk.full.store(false, Ordering::SeqCst);
         let recovered = async {
-            while sink.counters().degraded() {
+            while sink.counters().has_unwritten_records() {
                 tokio::time::sleep(Duration::from_millis(5)).await;
             }
         };
@@ -227,7 +230,7 @@ mod tests {
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
 
-        assert!(!sink.counters().degraded());
+        assert!(!sink.counters().has_unwritten_records());
         assert_eq!(sink.write(vec![b'd'; 32], SOON).await, Ok(()));
     }
 

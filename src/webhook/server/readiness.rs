@@ -105,7 +105,7 @@ fn check_certificate(validity: Option<&Validity>, now: SystemTime) -> ReadyState
 
 impl AuditCondition {
     fn state(&self) -> ReadyState {
-        let has_late_records = self.counters.degraded();
+        let has_late_records = self.counters.has_unwritten_records();
         if !has_late_records {
             // A defect, such as a failed rotation, fails no write, so the server stays ready.
             let defect = self.counters.defect();

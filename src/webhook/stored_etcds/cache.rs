@@ -260,7 +260,7 @@ impl Etcds {
             entries.iter().filter_map(|(key, entry)| Some((entry.backups.as_ref()?, key.clone()))),
         );
         // Finds the overlapping prefixes, which `neighbours` looks up below.
-        places.compare();
+        places.find_overlaps();
 
         for (key, entry) in entries {
             let (namespace, name) = key.split_once('/').unwrap_or_default();

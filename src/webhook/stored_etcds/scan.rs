@@ -43,7 +43,7 @@ impl Scan {
         places.extend(
             places_and_keys.iter().filter_map(|(place, key)| Some((place.as_ref()?, key.clone()?))),
         );
-        places.compare();
+        places.find_overlaps();
 
         for (etcd, (place, key)) in etcds.iter().zip(&places_and_keys) {
             let (namespace, name) = etcd.key().unwrap_or_default();

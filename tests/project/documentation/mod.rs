@@ -23,7 +23,7 @@ mod tests {
 
     use etcd_warden::internal::audit::{ClusterLog, RejectionEvents};
     use etcd_warden::internal::crd::{BOUNDS, Enforcement, TYPE_RULE, validations};
-    use etcd_warden::internal::lint::{OWN, entries};
+    use etcd_warden::internal::lint::{LINT_RULES, entries};
     use etcd_warden::internal::managed;
     use etcd_warden::internal::rules::{RULES, WARNINGS};
     use etcd_warden::rules::Group;
@@ -244,7 +244,7 @@ mod tests {
     #[test]
     fn findings_of_lint_are_documented() {
         let mut table = String::from("| id | level | when |\n|---|---|---|\n");
-        for rule in OWN {
+        for rule in LINT_RULES {
             let (id, level, summary) = (rule.id, rule.level.name(), rule.summary);
             let _ = writeln!(table, "| [`{id}`](rules/{id}.md) | {level} | {summary} |");
         }
@@ -259,7 +259,7 @@ mod tests {
     #[test]
     fn ids_are_unique_and_well_formed() {
         let mut ids = BTreeSet::new();
-        for id in etcd_warden::internal::rules::ids().chain(OWN.iter().map(|rule| rule.id)) {
+        for id in etcd_warden::internal::rules::ids().chain(LINT_RULES.iter().map(|rule| rule.id)) {
             assert!(ids.insert(id), "{id} stands twice");
             let well_formed =
                 id.bytes().all(|b| b.is_ascii_lowercase() || b.is_ascii_digit() || b == b'-');
@@ -271,7 +271,7 @@ mod tests {
             .iter()
             .map(|rule| rule.summary)
             .chain(WARNINGS.iter().map(|warning| warning.summary))
-            .chain(OWN.iter().map(|rule| rule.summary))
+            .chain(LINT_RULES.iter().map(|rule| rule.summary))
         {
             // A summary becomes a cell of a generated table.
             assert!(!summary.contains('|'), "{summary}");
@@ -337,8 +337,9 @@ mod tests {
             attached.push(Arc::new(|registry| managed::Metrics::default().register(registry)));
             attached.push(Arc::new(|registry| lease::Metrics::default().register(registry)));
             attached.push(Arc::new(|registry| controller::Metrics::default().register(registry)));
-            attached
-                .push(Arc::new(|registry| lease::Metrics::default().register_for_loop(registry)));
+            attached.push(Arc::new(|registry| {
+                lease::Metrics::default().register_for_controller(registry)
+            }));
         });
 
         let mut text = server.probe("/metrics").await.body;

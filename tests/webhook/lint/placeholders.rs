@@ -184,7 +184,10 @@ fn placeholder_in_any_field_causes_no_error() {
         }
     }
 
-    assert!(wrong.is_empty(), "seed {seed}: these findings lack `.reads(…)`: {wrong:#?}");
+    assert!(
+        wrong.is_empty(),
+        "seed {seed}: these findings lack `.with_input_fields(…)`: {wrong:#?}"
+    );
     assert!(reported.len() > by_depth(30, 500, 500), "{}", reported.len());
 }
 

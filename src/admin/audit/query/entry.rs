@@ -48,7 +48,7 @@ pub(crate) struct Entry {
     pub message: Option<String>,
     /// The violations.
     #[serde(default)]
-    pub violations: Vec<Found>,
+    pub violations: Vec<RecordedViolation>,
     /// Number of violations that the record omits.
     #[serde(default)]
     pub violations_left_out: usize,
@@ -70,7 +70,7 @@ pub(crate) struct Entry {
 /// One violation.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(expecting = "a violation, which is an object")]
-pub(crate) struct Found {
+pub(crate) struct RecordedViolation {
     /// The rule's id. This release may no longer have that rule.
     pub rule: String,
     /// The Kubernetes field path.

@@ -2,14 +2,14 @@
 
 use serde::Deserialize;
 
-use super::entry::Found;
+use super::entry::RecordedViolation;
 use super::item::Recorded;
 use super::stored_messages::parse_value;
 use crate::lint::diagnostics::{Sentence, is_about_its_key};
 
 /// A violation with the parts of its message.
 pub(crate) struct ExplainedViolation<'r> {
-    pub(crate) found: &'r Found,
+    pub(crate) found: &'r RecordedViolation,
     pub(crate) sentence: Sentence,
     /// The value as the problem shows it. Empty if the problem shows none.
     pub(crate) value: String,
@@ -43,7 +43,7 @@ impl Recorded {
     }
 }
 
-fn explain(found: &Found, parts: MessageParts) -> ExplainedViolation<'_> {
+fn explain(found: &RecordedViolation, parts: MessageParts) -> ExplainedViolation<'_> {
     let Some(what) = parts.problem else {
         let sentence = Sentence::read(&found.message, &found.rule);
         let value = parse_value(&sentence.what);

@@ -55,14 +55,14 @@ impl Filter {
         let mut rule_ids =
             entry.violations.iter().map(|violation| &violation.rule).chain(overridden);
         let mut warning_ids = entry.warning_details.iter().map(|details| &*details.rule);
-        rule_ids.any(|rule| self.rules.iter().any(|pattern| pattern.takes(rule)))
+        rule_ids.any(|rule| self.rules.iter().any(|pattern| pattern.matches(rule)))
             || warning_ids.any(|id| self.warnings.contains(&id))
     }
 }
 
 /// Whether one of the patterns matches a text. An empty list matches every text.
 pub(super) fn matches_any(patterns: &[Pattern], text: &str) -> bool {
-    patterns.is_empty() || patterns.iter().any(|pattern| pattern.takes(text))
+    patterns.is_empty() || patterns.iter().any(|pattern| pattern.matches(text))
 }
 
 /// A text in which `*` matches any characters.
@@ -77,7 +77,7 @@ impl From<&str> for Pattern {
 
 impl Pattern {
     /// Whether the pattern matches the whole text.
-    pub(crate) fn takes(&self, text: &str) -> bool {
+    pub(crate) fn matches(&self, text: &str) -> bool {
         // Of the pieces between the stars, the first must begin the text, and the last must end it.
         // The others must follow each other in between.
         let mut pieces = self.0.split('*');
@@ -104,7 +104,7 @@ mod tests {
 
     #[test]
     fn star_matches_any_text() {
-        for (pattern, text, takes) in [
+        for (pattern, text, matches) in [
             ("shop", "shop", true),
             ("shop", "shops", false),
             ("", "", true),
@@ -117,7 +117,7 @@ mod tests {
             ("ab*ba", "aba", false),
             ("system:serviceaccount:*:flux", "system:serviceaccount:x:flux", true),
         ] {
-            assert_eq!(Pattern::from(pattern).takes(text), takes, "{pattern} {text}");
+            assert_eq!(Pattern::from(pattern).matches(text), matches, "{pattern} {text}");
         }
     }
 
@@ -157,20 +157,20 @@ mod tests {
             (|f| (f.namespaces, f.rules) = (vec!["shop".into()], vec!["ports".into()]), true),
         ];
 
-        for (number, (change, takes)) in cases.into_iter().enumerate() {
+        for (number, (change, matches)) in cases.into_iter().enumerate() {
             let mut filter = Filter::default();
             change(&mut filter);
-            assert_eq!(filter.matches(&entry), takes, "{number}");
+            assert_eq!(filter.matches(&entry), matches, "{number}");
         }
 
-        for (since, until, takes) in [
+        for (since, until, matches) in [
             (at("2026-11-29T16:00:00Z"), None, true),
             (at("2026-11-29T16:00:01Z"), None, false),
             (None, at("2026-11-29T16:00:01Z"), true),
             (None, at("2026-11-29T16:00:00Z"), false),
         ] {
             let filter = Filter { since, until, ..Filter::default() };
-            assert_eq!(filter.matches(&entry), takes, "{since:?} {until:?}");
+            assert_eq!(filter.matches(&entry), matches, "{since:?} {until:?}");
         }
     }
 }

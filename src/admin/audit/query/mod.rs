@@ -30,7 +30,7 @@ mod window;
 mod wrapping;
 
 pub(crate) use batches::Follow;
-pub(crate) use entry::{Entry, Evidence, Found, Time};
+pub(crate) use entry::{Entry, Evidence, RecordedViolation, Time};
 pub(crate) use explained::ExplainedViolation;
 pub(crate) use filter::{Filter, Pattern};
 pub(crate) use item::Recorded;

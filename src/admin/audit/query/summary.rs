@@ -43,7 +43,7 @@ pub(crate) struct Summary {
 
 impl Summary {
     /// Creates a summary of the records with these decisions.
-    pub(crate) fn of(decisions: &[Decision]) -> Self {
+    pub(crate) fn for_decisions(decisions: &[Decision]) -> Self {
         Self { selected: decisions.to_vec(), ..Self::default() }
     }
 
@@ -90,7 +90,7 @@ impl Summary {
 
     /// Returns the summary for serialization. `skipped` is the number of lines that weren't
     /// records.
-    pub(crate) fn told(&self, skipped: u64) -> SummaryJson<'_> {
+    pub(crate) fn to_json(&self, skipped: u64) -> SummaryJson<'_> {
         let text = |time: &Option<Time>| time.as_ref().map(|time| time.text.clone());
         SummaryJson {
             records: self.records,
@@ -168,7 +168,7 @@ mod tests {
 
     #[test]
     fn summary_counts_selected_decisions() {
-        let mut summary = Summary::of(&[Decision::Rejected]);
+        let mut summary = Summary::for_decisions(&[Decision::Rejected]);
         let mut overload = entry("2026-11-29T17:30:00Z", "shop", "bob", &[]);
         (overload.code, overload.dry_run) = (Some(504), true);
         let mut found = entry("2026-11-29T15:00:00Z", "shop", "bob", &["type"]);
@@ -192,7 +192,7 @@ mod tests {
         };
 
         assert_eq!(
-            serde_json::to_value(summary.told(7)).unwrap(),
+            serde_json::to_value(summary.to_json(7)).unwrap(),
             json!({
                 "records": 3,
                 "first": "2026-11-29T16:05:00.5Z",

@@ -234,7 +234,7 @@ mod tests {
     use crate::webhook::audit::Decision;
 
     fn page_of(records: usize, most: usize) -> String {
-        let mut summary = Summary::of(&[Decision::Rejected]);
+        let mut summary = Summary::for_decisions(&[Decision::Rejected]);
         let mut newest = Groups::new(most, usize::MAX);
         for number in 0..records {
             let recorded = recorded(|record| {

@@ -86,8 +86,8 @@ pub(crate) fn evicted<'a>(
         return Ok(None);
     };
 
-    let shares_url =
-        !entry::places(&member.peer_urls).is_disjoint(&entry::places(&request.peer_urls));
+    let shares_url = !entry::urls_ignoring_scheme(&member.peer_urls)
+        .is_disjoint(&entry::urls_ignoring_scheme(&request.peer_urls));
     // The request has an alias in place of a name that the spec can't hold, such as `default`.
     let name_matches = member.name == request.name || needs_alias(&member.name);
     if name_matches && shares_url {

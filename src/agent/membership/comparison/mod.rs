@@ -150,7 +150,7 @@ impl<'a> Round<'a> {
         let names: Vec<&str> = unread.clone().map(|contact| contact.member.name.as_str()).collect();
         let error = unread
             .filter_map(|contact| contact.client.as_ref().err())
-            .map(EtcdError::without_advice)
+            .map(EtcdError::without_user_advice)
             .next();
 
         format!(

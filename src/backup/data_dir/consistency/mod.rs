@@ -181,7 +181,7 @@ impl MemberFiles {
     }
 
     /// Whether a directory is the member's `snap` directory or WAL directory.
-    pub(crate) fn contain(&self, directory: &Path) -> bool {
+    pub(crate) fn has_directory(&self, directory: &Path) -> bool {
         let own = [snap_directory_of(&self.database), self.wal.clone()];
         let Ok(directory) = directory.canonicalize() else { return false };
         own.iter().flatten().flat_map(|own| own.canonicalize()).any(|own| own == directory)

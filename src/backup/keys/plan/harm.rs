@@ -56,7 +56,7 @@ impl UndoBlocker {
 /// were gone by then would be missing from the plan unnoticed.
 pub(super) fn check_moment(from: &Keys, filter: &Filter) -> Result<(), UndoBlocker> {
     from.values()
-        .filter(|version| filter.takes_plane_of(version.object.as_deref()))
+        .filter(|version| filter.selects_plane_of(version.object.as_deref()))
         .filter_map(UndoBlocker::from_version)
         .find(|late| filter.namespaces.contains(&late.name))
         .map_or(Ok(()), Err)

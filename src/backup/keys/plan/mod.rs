@@ -58,7 +58,7 @@ impl Options {
         // The resource of an opaque value isn't known yet.
         version.object.as_deref().is_some_and(Object::is_opaque)
             || [ADDRESSES, DEFINITIONS, ENDPOINTS, VOLUMES].contains(&resource)
-            || (filter.may_take(key, version)
+            || (filter.may_select(key, version)
                 && (self.transient || skipped::short_lived(resource).is_none()))
     }
 }
@@ -192,7 +192,7 @@ pub(crate) fn plan<'k>(
 fn is_omitted(cluster: &Cluster<'_>, filter: &Filter, key: &[u8], last: &Version) -> bool {
     let States { from, to, live, .. } = cluster.states;
     [from, to, live].iter().all(|keys| !keys.contains_key(key))
-        && filter.takes(key, last)
+        && filter.selects(key, last)
         && !last.object.as_deref().is_some_and(is_replaceable)
         && cluster.left_out(&ChangedKey { key, before: Some(last), after: None }).is_none()
 }

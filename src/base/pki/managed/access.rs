@@ -130,7 +130,7 @@ impl Access {
         };
 
         match find_foreign_service(&found, &self.settings) {
-            Some(service) => Err(target.odd(format!(
+            Some(service) => Err(target.unexpected_answer(format!(
                 "it belongs to another installation, whose Service is {service}: remove that one, \
                  or give this one a name of its own (--webhook-configuration)"
             ))),
@@ -170,7 +170,7 @@ impl Access {
                 | Error::WatchFailed(error) => target.clone().failed(error),
                 Error::WatchError(status) => target.clone().failed(kube::Error::Api(status)),
                 Error::NoResourceVersion => {
-                    target.clone().odd("the answer has no resource version")
+                    target.clone().unexpected_answer("the answer has no resource version")
                 }
             })
         })

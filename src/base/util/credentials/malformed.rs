@@ -24,7 +24,7 @@ const HOST_BYTES: [bool; 256] = {
 
 /// Finds the tail of a value that may hold a credential, and returns the offset at which that tail
 /// begins. The credentials of well-formed URLs must be removed already.
-pub(super) fn find_suspect_end(text: &str, field: FieldKind) -> Option<usize> {
+pub(super) fn find_suspect_tail_start(text: &str, field: FieldKind) -> Option<usize> {
     let is_url_field = field == FieldKind::Url;
     if (!is_url_field && !may_have_url(text)) || is_plain_url(text) {
         return None;
@@ -263,7 +263,7 @@ mod tests {
             "https://[::ffff:10.0.0.1]:2380",
             "https://(removed)@secret-store:1/?(removed-old)",
         ] {
-            assert_eq!(find_suspect_end(url, FieldKind::Url), None, "{url}");
+            assert_eq!(find_suspect_tail_start(url, FieldKind::Url), None, "{url}");
         }
         for text in [
             "https://wiki.example.com/Help:Etcd%20backups",
@@ -271,7 +271,7 @@ mod tests {
             "Get \"https://a:2379\": dial tcp 10.0.0.1:2379: connect: connection refused",
             "registry.example:5000/etcd:v3.6.4",
         ] {
-            assert_eq!(find_suspect_end(text, FieldKind::Text), None, "{text}");
+            assert_eq!(find_suspect_tail_start(text, FieldKind::Text), None, "{text}");
         }
     }
 
@@ -290,12 +290,12 @@ mod tests {
             ("etcdctl --endpoints a:2379 ", "--user root --password hunter2"),
         ] {
             assert_eq!(
-                find_suspect_end(&format!("{kept}{suspect}"), FieldKind::Text),
+                find_suspect_tail_start(&format!("{kept}{suspect}"), FieldKind::Text),
                 Some(kept.len()),
                 "{suspect}"
             );
             assert_eq!(
-                find_suspect_end(&format!("{kept}{REMOVED}"), FieldKind::Text),
+                find_suspect_tail_start(&format!("{kept}{REMOVED}"), FieldKind::Text),
                 None,
                 "{kept}"
             );

@@ -7,7 +7,7 @@ mod words;
 use std::borrow::Cow;
 
 use crate::base::text::replace_ranges;
-use malformed::{find_suspect_end, has_only_addresses, resembles_address};
+use malformed::{find_suspect_tail_start, has_only_addresses, resembles_address};
 pub(crate) use malformed::{is_mistyped_address, is_plain_url};
 pub(crate) use urls::without_credentials;
 pub(crate) use words::{find_labelled_value, has_only_words, is_ordinary_mistake, is_size};
@@ -26,8 +26,8 @@ pub(crate) enum FieldKind {
     Text,
 }
 
-/// Whether a text is a mark.
-pub(crate) fn is_mark(text: &str) -> bool {
+/// Whether a text is [`REMOVED`] or [`REMOVED_OLD`].
+pub(crate) fn is_removal_marker(text: &str) -> bool {
     [REMOVED, REMOVED_OLD].contains(&text)
 }
 
@@ -37,12 +37,12 @@ pub(crate) fn without_url_credentials(value: &str, field: FieldKind, mark: &str)
     if field == FieldKind::Url && (is_mistyped_address(value) || has_only_addresses(value)) {
         return None;
     }
-    if field == FieldKind::Url && !is_mark(value) && !resembles_address(value) {
+    if field == FieldKind::Url && !is_removal_marker(value) && !resembles_address(value) {
         return Some(mark.to_owned());
     }
 
     let mut clean = replace_ranges(value, &urls::find_in_value(value), mark);
-    if let Some(start) = find_suspect_end(&clean, field) {
+    if let Some(start) = find_suspect_tail_start(&clean, field) {
         clean.to_mut().replace_range(start.., mark);
     }
 

@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 use std::ops::Range;
 
-use super::{REMOVED, is_mark};
+use super::{REMOVED, is_removal_marker};
 use crate::base::text::replace_ranges;
 
 /// Removes the credentials from each URL in a text.
@@ -88,7 +88,7 @@ fn find_after_scheme(url: &str, start: usize) -> Vec<Range<usize>> {
 
 /// Whether a login or a query has content that hasn't been replaced by a mark such as [`REMOVED`].
 fn is_secret(part: &str) -> bool {
-    !part.is_empty() && !is_mark(part)
+    !part.is_empty() && !is_removal_marker(part)
 }
 
 /// Whether what follows an `@` is an image's digest, and not a host.

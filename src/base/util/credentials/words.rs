@@ -2,7 +2,7 @@
 //! harmless if it consists of *words*: parts that read like names or small numbers, and not like
 //! random text. Also finds the values that a label such as `password=` marks as credentials.
 
-use super::is_mark;
+use super::is_removal_marker;
 use crate::base::text::key_names::names_credential;
 use crate::base::text::placeholder;
 
@@ -109,7 +109,7 @@ pub(crate) fn find_labelled_value(text: &str) -> Option<usize> {
         // In `https://my-secret:2379`, the label is only a host, and the value is its port.
         let is_host = sign == ":" && (is_in_url || label.contains('.'));
         let is_port = is_host && (1..=DIGITS_MAX).contains(&digits);
-        if !is_port && !value.is_empty() && !is_mark(value) {
+        if !is_port && !value.is_empty() && !is_removal_marker(value) {
             return Some(text.len() - value.len());
         }
     }

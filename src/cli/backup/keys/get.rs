@@ -60,7 +60,7 @@ pub(crate) async fn get(args: Args) -> Result<(), CommandError> {
     let reader = Reader {
         values,
         reads: &|key| filter.needs(key),
-        keeps: &|key, version| needs_values && filter.may_take(key, version),
+        keeps: &|key, version| needs_values && filter.may_select(key, version),
     };
 
     let mut read = match source {
@@ -77,13 +77,18 @@ pub(crate) async fn get(args: Args) -> Result<(), CommandError> {
         }
     };
 
-    // If nothing is selected because the keys were deleted, `or_earlier` advises the `--revision`
-    // at which the file still has them.
+    // If nothing is selected because the keys were deleted, `advise_earlier_revision` advises the
+    // `--revision` at which the file still has them.
     let filter = read
         .resolve(&filter, None)
-        .map_err(|error| opened.or_earlier(error, target, &filter, "--revision "))?;
-    let found: Vec<_> =
-        read.moments.from.keys.iter().filter(|(key, version)| filter.takes(key, version)).collect();
+        .map_err(|error| opened.advise_earlier_revision(error, target, &filter, "--revision "))?;
+    let found: Vec<_> = read
+        .moments
+        .from
+        .keys
+        .iter()
+        .filter(|(key, version)| filter.selects(key, version))
+        .collect();
     let last_writes = found.iter().map(|(key, version)| (key.as_slice(), version.mod_revision));
     print_keys(&args, &found, &read, values)?;
 

@@ -44,7 +44,7 @@ impl OpenedSource {
     }
 
     /// Replaces the failure to find a key by advice, if an earlier revision has selected keys.
-    pub(super) fn or_earlier(
+    pub(super) fn advise_earlier_revision(
         &self,
         error: CommandError,
         moment: Target,

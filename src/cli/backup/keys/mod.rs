@@ -145,12 +145,12 @@ impl RunningArgs {
         let name = self.name(source);
         let (endpoints, tunnel) = if let Some(name) = name {
             let cluster = &source.store.cluster;
-            let named = cluster.connect(name).await?;
-            let etcd = named.etcd().await?;
-            let clients = as_root(&named, &etcd).await?;
+            let remote = cluster.connect(name).await?;
+            let etcd = remote.etcd().await?;
+            let clients = as_root(&remote, &etcd).await?;
             let default_member = etcdctl::ordinal(&etcd, None)?;
             let tunnel =
-                Tunnel::open(cluster.kubectl(), &named, &etcd, default_member, &clients).await?;
+                Tunnel::open(cluster.kubectl(), &remote, &etcd, default_member, &clients).await?;
             (vec![tunnel.endpoint.clone()], Some(tunnel))
         } else {
             let dialler = self.access.dialler()?;

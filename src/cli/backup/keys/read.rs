@@ -11,7 +11,7 @@ use std::{fmt, io};
 use serde_json::{Value, json};
 
 use super::KeyArgs;
-use crate::backup::cursor::Harvest;
+use crate::backup::cursor::CompactionHook;
 use crate::backup::data_dir::snapshot::SnapshotFile;
 use crate::backup::error::RecoveryError;
 use crate::backup::interval::{Visited, Visitor};
@@ -167,7 +167,7 @@ impl Read {
         let trail: Mutex<Option<Trail>> = Mutex::default();
         let lock = || trail.lock().unwrap_or_else(PoisonError::into_inner);
         // Adds the changes that a database has to the trail, once that has begun.
-        let extend_trail: Harvest<'_> = &|database| match lock().as_mut() {
+        let extend_trail: CompactionHook<'_> = &|database| match lock().as_mut() {
             Some(trail) => trail.read_on(reader, database, None).map_err(io::Error::other),
             None => Ok(()),
         };
@@ -325,7 +325,7 @@ impl Read {
 
     fn selects_nothing(&self, filter: &Filter) -> bool {
         let filter = filter.clone().resolve(&self.key_sets());
-        !self.key_sets().into_iter().flatten().any(|(key, version)| filter.takes(key, version))
+        !self.key_sets().into_iter().flatten().any(|(key, version)| filter.selects(key, version))
     }
 }
 

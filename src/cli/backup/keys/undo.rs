@@ -158,9 +158,9 @@ impl UndoCommand<'_> {
 
         // One etcd can hold the objects of several Kubernetes control planes. Unless the user names
         // them, the undo is confined to one.
-        let in_all_planes = backup
-            .resolve(self.filter, Some(&mut live.keys))
-            .map_err(|error| input.or_earlier(error, from, self.filter, FROM_REVISION_FLAG))?;
+        let in_all_planes = backup.resolve(self.filter, Some(&mut live.keys)).map_err(|error| {
+            input.advise_earlier_revision(error, from, self.filter, FROM_REVISION_FLAG)
+        })?;
         let mut selection = in_all_planes.clone();
         if args.common.control_plane.is_empty() {
             selection = backup.confine(selection)?;
@@ -223,9 +223,12 @@ impl UndoCommand<'_> {
     fn describe_read_error(&self, error: &KeysError, earlier: &State) -> CommandError {
         let file = self.input.source.file();
         match error {
-            KeysError::Unproven if earlier.keys.is_empty() => {
-                self.input.or_earlier(failed(error), self.from, self.filter, FROM_REVISION_FLAG)
-            }
+            KeysError::Unproven if earlier.keys.is_empty() => self.input.advise_earlier_revision(
+                failed(error),
+                self.from,
+                self.filter,
+                FROM_REVISION_FLAG,
+            ),
             KeysError::OtherHistory(_)
                 if let Some(suspect) = describe_suspect(file, revisions(earlier)) =>
             {

@@ -2,9 +2,9 @@
 //! controller remembers each answer for as long as an Etcd needs that answer, and watches only the
 //! metadata of such a resource, to learn when an answer is outdated.
 //!
-//! A watch begins with the first lookup of its resource, and covers an *extent*: one namespace, or
-//! all. Until it has listed its objects, every lookup is a request. The same holds after it fails,
-//! except for a grace period after a passing error.
+//! A watch begins with the first lookup of its resource, and covers one namespace, or all. Until it
+//! has listed its objects, every lookup is a request. The same holds after it fails, except for
+//! a grace period after a passing error.
 
 mod answers;
 
@@ -78,7 +78,7 @@ impl Lookups {
 
         let shared = Arc::clone(&lookups);
         let watches =
-            wanted.map(move |(resource, extent)| Arc::clone(&shared).watch(resource, extent));
+            wanted.map(move |(resource, scope)| Arc::clone(&shared).watch(resource, scope));
         // This stream yields nothing. It only runs all watches concurrently while it is polled.
         let watches = watches.buffer_unordered(usize::MAX).filter_map(|()| ready(None));
         let woken = woken.then(|(time, etcd)| async move {
@@ -139,7 +139,8 @@ impl Lookups {
     pub(super) fn must_poll(&self, etcd: &Name) -> bool {
         let (namespace, _) = etcd;
         let state = self.state();
-        let trust = state.watches.get(&(Resource::Secret, self.namespaces.extent_of(namespace)));
+        let trust =
+            state.watches.get(&(Resource::Secret, self.namespaces.watch_scope_of(namespace)));
         trust != Some(&LookupTrust::Watched) && state.answers.is_reader(etcd, Resource::Secret)
     }
 
@@ -159,7 +160,8 @@ impl Lookups {
             }
         };
         serde_json::from_str(&answer.json).map_err(|_| {
-            Target::all("get", question.resource.name()).odd("the answer can't be parsed")
+            Target::all("get", question.resource.name())
+                .unexpected_answer("the answer can't be parsed")
         })
     }
 
@@ -182,7 +184,7 @@ impl Lookups {
     /// Whether a remembered answer to a question can be used. Starts the watch for the question,
     /// unless one exists.
     fn is_trusted(&self, question: &Question) -> bool {
-        let watch = (question.resource, self.namespaces.extent_of(&question.namespace));
+        let watch = (question.resource, self.namespaces.watch_scope_of(&question.namespace));
         let trust = *self.state().watches.entry(watch).or_insert_with_key(|watch| {
             // This fails only while the controller stops.
             let _ = self.new_watches.send(watch.clone());
@@ -197,13 +199,13 @@ impl Lookups {
     }
 
     /// Follows a watch until the future is dropped.
-    async fn watch(self: Arc<Self>, resource: Resource, extent: WatchScope) {
-        let mut watcher = Watcher::for_metadata(&self.client, resource, extent.clone());
+    async fn watch(self: Arc<Self>, resource: Resource, scope: WatchScope) {
+        let mut watcher = Watcher::for_metadata(&self.client, resource, scope.clone());
         let mut has_warned = false;
         loop {
             let error = match watcher.next().await {
                 Ok(event) => {
-                    self.apply_event(resource, &extent, event);
+                    self.apply_event(resource, &scope, event);
                     continue;
                 }
                 Err(error) => error,
@@ -224,14 +226,14 @@ impl Lookups {
             // After a passing error, keep using the answers for a while, so that a restarting API
             // server doesn't get the requests of all Etcds at once.
             let grace = if error.is_final() { Duration::ZERO } else { POLL_INTERVAL };
-            self.fall_back_to_polling(resource, &extent, grace);
+            self.fall_back_to_polling(resource, &scope, grace);
         }
     }
 
-    fn apply_event(&self, resource: Resource, extent: &WatchScope, event: Event<DynamicObject>) {
+    fn apply_event(&self, resource: Resource, scope: &WatchScope, event: Event<DynamicObject>) {
         let mut state = self.state();
         match event {
-            Event::Init => state.answers.begin_list(resource, extent),
+            Event::Init => state.answers.begin_list(resource, scope),
             Event::Apply(object) | Event::InitApply(object) => {
                 let version = object.metadata.resource_version.as_deref();
                 self.wake(state.answers.observe(resource, name_of(&object), version));
@@ -240,21 +242,21 @@ impl Lookups {
                 self.wake(state.answers.observe(resource, name_of(&object), None));
             }
             Event::InitDone => {
-                state.watches.insert((resource, extent.clone()), LookupTrust::Watched);
-                self.wake(state.answers.end_list(resource, extent));
+                state.watches.insert((resource, scope.clone()), LookupTrust::Watched);
+                self.wake(state.answers.end_list(resource, scope));
             }
         }
     }
 
     /// Lets the answers of a failed watch expire after `grace`, and requeues the Etcds that read
     /// them, so that those begin to poll.
-    fn fall_back_to_polling(&self, resource: Resource, extent: &WatchScope, grace: Duration) {
+    fn fall_back_to_polling(&self, resource: Resource, scope: &WatchScope, grace: Duration) {
         let mut state = self.state();
         if let Some(trust @ LookupTrust::Watched) =
-            state.watches.get_mut(&(resource, extent.clone()))
+            state.watches.get_mut(&(resource, scope.clone()))
         {
             *trust = LookupTrust::Until(Instant::now() + grace);
-            self.wake(state.answers.readers(resource, extent));
+            self.wake(state.answers.readers(resource, scope));
         }
     }
 

@@ -60,8 +60,8 @@ fn raise(written: &mut IntOrText<'static>, scaled: Option<&str>) {
 pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
     let before = plan.status.autoscaling.take().unwrap_or_default();
     let mut status = before.clone();
-    plan.limits.extend(storage::scale(observed, &mut status));
-    plan.limits.extend(compute::scale(observed, &mut status));
+    plan.autoscaling_limits.extend(storage::scale(observed, &mut status));
+    plan.autoscaling_limits.extend(compute::scale(observed, &mut status));
 
     let new_reason =
         if status.storage_reason.is_some() && status.storage_reason != before.storage_reason {

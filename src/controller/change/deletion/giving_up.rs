@@ -23,7 +23,8 @@ pub(super) fn may_be_given_up(inputs: &Inputs) -> bool {
         inputs.pod_of(member).is_none_or(|pod| !pod.is_running && pod.node.is_none())
     };
     let mut members = inputs.etcd.status.members.iter();
-    let is_stuck = inputs.namespace_ends && members.any(|member| never_runs(&member.name));
+    let is_stuck =
+        inputs.is_namespace_terminating && members.any(|member| never_runs(&member.name));
     inputs.etcd.allows_quorum_loss() || is_stuck || is_source_deleted_too(inputs)
 }
 
@@ -31,7 +32,7 @@ pub(super) fn may_be_given_up(inputs: &Inputs) -> bool {
 /// another Etcd shares the cluster: such an Etcd keeps its members until these have left.
 fn is_source_deleted_too(inputs: &Inputs) -> bool {
     let etcd = &inputs.etcd;
-    if !inputs.namespace_ends || inputs.sharing_etcd().is_some() {
+    if !inputs.is_namespace_terminating || inputs.sharing_etcd().is_some() {
         return false;
     }
 
@@ -75,7 +76,7 @@ pub(super) fn give_up_after_a_while(observed: &Observed, writes: Vec<Write>) -> 
 
     // Without pods no member can leave, so waiting is of no use.
     let no_pod_will_run =
-        inputs.pods.is_empty() && (observed.target.pods == 0 || inputs.namespace_ends);
+        inputs.pods.is_empty() && (observed.target.pods == 0 || inputs.is_namespace_terminating);
     if is_over || no_pod_will_run {
         delete_objects(observed)
     } else {
@@ -86,7 +87,7 @@ pub(super) fn give_up_after_a_while(observed: &Observed, writes: Vec<Write>) -> 
 /// Returns the way out for a member that can't leave because it is broken, or because the joined
 /// cluster may be gone for good. Returns `None` for any other wait, where that would be wrong.
 pub(super) fn find_reason_to_give_up(observed: &Observed, leaving: &Pod) -> Option<WayOut> {
-    if observed.inputs.namespace_ends {
+    if observed.inputs.is_namespace_terminating {
         return None;
     }
     if observed.inputs.is_broken(leaving)

@@ -11,7 +11,7 @@ use crate::controller::render::Rendered;
 pub(super) fn stop_joins(observed: &Observed) -> Option<DeletionPlan> {
     let running: Vec<&Pod> =
         observed.inputs.pods.iter().filter(|pod| pod.is_running && !pod.is_terminating).collect();
-    let has_source = observed.inputs.etcd.sources() > 0;
+    let has_source = observed.inputs.etcd.source_member_count() > 0;
     if !has_source || running.is_empty() {
         return None;
     }
@@ -58,7 +58,7 @@ fn await_pod_of_unstarted_member(observed: &Observed, running: &[&Pod]) -> Optio
     // etcd lists a member without a name until its first start.
     let unstarted = listed.into_iter().find(|listed| listed.learner && listed.name.is_empty())?;
     let will_create_pods = observed.inputs.stateful_set().is_some_and(|set| !set.is_terminating)
-        && !observed.inputs.namespace_ends;
+        && !observed.inputs.is_namespace_terminating;
     if !will_create_pods {
         return None;
     }
@@ -76,7 +76,7 @@ fn await_pod_of_unstarted_member(observed: &Observed, running: &[&Pod]) -> Optio
 /// status are asked to leave.
 pub(super) fn unrecorded_member(observed: &Observed) -> Option<DeletionPlan> {
     let etcd = &observed.inputs.etcd;
-    let has_source = etcd.sources() > 0;
+    let has_source = etcd.source_member_count() > 0;
     if !has_source {
         return None;
     }

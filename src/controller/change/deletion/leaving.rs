@@ -32,7 +32,7 @@ pub(super) fn let_members_leave(observed: &Observed, plan: &mut Plan) -> Option<
         inputs.pods.iter().filter(|pod| !inputs.membership(pod).is_departed()).collect();
     let without_pod = members_without_pod(inputs);
     // A terminating namespace creates no pod, so there the members that have a pod leave first.
-    let waits_for_pod = !inputs.namespace_ends || staying.is_empty();
+    let waits_for_pod = !inputs.is_namespace_terminating || staying.is_empty();
     if waits_for_pod && let Some(member) = without_pod.first() {
         return Some(
             create_pods(observed)
@@ -93,7 +93,7 @@ fn members_without_pod(inputs: &Inputs) -> Vec<String> {
 fn why_no_pod(observed: &Observed, member: &str) -> Progress {
     let etcd = &observed.inputs.etcd;
     let cause = format!("{member} has no pod that could take it out of the cluster");
-    if observed.inputs.namespace_ends {
+    if observed.inputs.is_namespace_terminating {
         let cause =
             format!("{cause}, and none can be created in a namespace that is being deleted");
         let steps = WayOut::repair(Cause::Manual("delete.md#delete-the-namespace"));
@@ -115,14 +115,16 @@ fn why_no_pod(observed: &Observed, member: &str) -> Progress {
 /// pod can be repaired now.
 fn repair_pods(observed: &Observed, plan: &mut Plan, staying: &[&Pod]) -> Option<DeletionPlan> {
     // A terminating namespace doesn't let a deleted pod be created again.
-    if observed.inputs.namespace_ends {
+    if observed.inputs.is_namespace_terminating {
         return None;
     }
 
     let is_stuck =
         |pod: &&Pod| can_restart_at_no_cost(observed, pod) || needs_repair(observed, pod);
-    let listed =
-        staying.iter().copied().filter(|pod| !pod.is_terminating && observed.inputs.lists(pod));
+    let listed = staying
+        .iter()
+        .copied()
+        .filter(|pod| !pod.is_terminating && observed.inputs.is_listed_in_status(pod));
     let mut stuck = listed.filter(is_stuck).peekable();
     let has_stuck_pod = stuck.peek().is_some();
     if !has_stuck_pod {

@@ -58,7 +58,7 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
     let writing = |message: &str| match observed.inputs.write_errors.first() {
         Some(write_error) => {
             let preface = format!("{message}, which fails: ");
-            Stall::from_sync_error(observed, write_error).after(&preface).into()
+            Stall::from_sync_error(observed, write_error).with_preface(&preface).into()
         }
         None => working(message),
     };
@@ -119,7 +119,7 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
 /// Returns a stall if the last attempt of one of these writes has failed.
 fn explain_failure(observed: &Observed, preface: &str, writes: &[Write]) -> Option<Progress> {
     let error = writes.iter().find_map(|write| observed.inputs.write_error(write.code()?))?;
-    Some(Stall::from_rejection(error).after(preface).into())
+    Some(Stall::from_rejection(error).with_preface(preface).into())
 }
 
 /// Adds to a wait why the StatefulSet keeps its former pod template, if it does: a corrected spec
@@ -127,7 +127,7 @@ fn explain_failure(observed: &Observed, preface: &str, writes: &[Write]) -> Opti
 fn add_kept_template(observed: &Observed, wait: Progress) -> Progress {
     let Some(kept) = explain_kept_template(observed) else { return wait };
     let stall = into_stall(observed, wait);
-    let kept = kept.after(&format!("{}; ", stall.cause()));
+    let kept = kept.with_preface(&format!("{}; ", stall.cause()));
     stall.ways_out().cloned().fold(kept, Stall::or).into()
 }
 
@@ -173,7 +173,7 @@ fn decide(observed: &Observed, plan: &mut Plan) -> DeletionPlan {
     let has_orphaned_pods =
         inputs.stateful_set().is_none() && inputs.pods.iter().any(|pod| !pod.is_terminating);
     if has_orphaned_pods
-        && !inputs.namespace_ends
+        && !inputs.is_namespace_terminating
         && !are_pods_being_deleted
         && let Some(repair) = create_pods(observed)
     {
@@ -185,7 +185,7 @@ fn decide(observed: &Observed, plan: &mut Plan) -> DeletionPlan {
     if have_left {
         return delete_objects(observed);
     }
-    if inputs.definition_ends {
+    if inputs.is_crd_terminating {
         let cause = format!(
             "the CRD {DEFINITION} is being deleted, and every Etcd with it; their clusters keep \
              running"
@@ -204,7 +204,7 @@ fn decide(observed: &Observed, plan: &mut Plan) -> DeletionPlan {
             give_up_after_a_while(observed, Vec::new())
         }
         // No pod can be repaired in a terminating namespace, so any wait may be endless.
-        Some(DeletionPlan::Waits(wait)) if inputs.namespace_ends => {
+        Some(DeletionPlan::Waits(wait)) if inputs.is_namespace_terminating => {
             let give_up = give_up_if(observed, "this lasts, and the cluster is no longer needed");
             DeletionPlan::Waits(into_stall(observed, wait).or(give_up).into())
         }
@@ -222,7 +222,7 @@ fn decide(observed: &Observed, plan: &mut Plan) -> DeletionPlan {
 fn await_joiners(observed: &Observed, plan: &Plan) -> Option<DeletionPlan> {
     let inputs = &observed.inputs;
     let set = inputs.stateful_set()?;
-    let is_joiner_itself = inputs.etcd.sources() > 0;
+    let is_joiner_itself = inputs.etcd.source_member_count() > 0;
     if is_joiner_itself || set.kept_pods() == 0 {
         return None;
     }
@@ -242,7 +242,8 @@ fn await_joiners(observed: &Observed, plan: &Plan) -> Option<DeletionPlan> {
 }
 
 fn is_leaving_joiner(inputs: &Inputs, related: &RelatedEtcd) -> bool {
-    let is_deleted_next = inputs.namespace_ends && related.namespace == inputs.etcd.namespace;
+    let is_deleted_next =
+        inputs.is_namespace_terminating && related.namespace == inputs.etcd.namespace;
     related.is_joiner && (related.is_terminating || is_deleted_next)
 }
 
@@ -294,7 +295,7 @@ fn staying_members(inputs: &Inputs) -> impl Iterator<Item = String> + '_ {
 
 /// Whether the members are, or may be, in a cluster that outlives this Etcd.
 fn is_in_shared_cluster(inputs: &Inputs) -> bool {
-    inputs.etcd.sources() > 0 && !inputs.etcd.status.members.is_empty()
+    inputs.etcd.source_member_count() > 0 && !inputs.etcd.status.members.is_empty()
 }
 
 fn stays(inputs: &Inputs, member: &str) -> bool {

@@ -46,7 +46,7 @@ pub(super) trait OperationKind {
 
     /// Whether the step that has committed the operation may still turn out to have had no effect,
     /// as a request to remove a member that no agent carries out.
-    fn awaits_effect(&self, _operation: &Operation) -> bool {
+    fn is_commit_uncertain(&self, _operation: &Operation) -> bool {
         false
     }
 

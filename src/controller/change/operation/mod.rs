@@ -156,7 +156,7 @@ pub(super) fn shape(observed: &mut Observed) {
         replacing_volumes.is_some_and(|operation| replacement::needs_spare(etcd, operation));
     let spare_members = u32::from(has_spare && etcd.spec.replicas > 0 && !etcd.is_terminating);
     let during_succession =
-        succession::unstoppable_pods(observed).or_else(|| observed.inputs.held_pods());
+        succession::unstoppable_pods(observed).or_else(|| observed.inputs.succession_pod_count());
     let members = during_succession.unwrap_or(etcd.spec.replicas + spare_members);
     let restores = succession.is_some_and(|succession| {
         succession.operation.kind == restore::NAME
@@ -187,7 +187,7 @@ pub(super) fn progress(plan: &Plan) -> Progress {
     match first {
         None => Progress::Done,
         Some(operation) if let Some(stall) = stall(operation) => {
-            stall.clone().after(&format!("{}: ", operation.title())).into()
+            stall.clone().with_preface(&format!("{}: ", operation.title())).into()
         }
         Some(operation) if is_maintenance(operation) => Progress::Working(message(operation)),
         Some(operation) => Progress::Waits(message(operation)),
@@ -251,6 +251,8 @@ pub(crate) fn check_cancellable(operation: &Operation) -> Result<(), Committed> 
 
 /// Whether the step that forbids a cancellation may still have no effect. The controller then
 /// cancels after all.
-pub(crate) fn awaits_effect(operation: &Operation) -> bool {
-    OpRequest::from_operation(operation).read().is_ok_and(|kind| kind.awaits_effect(operation))
+pub(crate) fn is_commit_uncertain(operation: &Operation) -> bool {
+    OpRequest::from_operation(operation)
+        .read()
+        .is_ok_and(|kind| kind.is_commit_uncertain(operation))
 }

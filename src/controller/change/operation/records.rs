@@ -176,7 +176,7 @@ fn advance_one(
             );
             return operation.fail(OpState::Failed, &error, now);
         }
-        return operation.say(&format!("waits: {other} comes first"));
+        return operation.set_message(&format!("waits: {other} comes first"));
     }
 
     let next = loop {
@@ -221,7 +221,7 @@ fn advance_one(
         if is_late || kind.is_succession() || !is_at_work(&observed.inputs, operation) {
             return operation.fail(state, &error, now);
         }
-        return operation.say(&format!("{}, and ends after this: {wait}", error.message));
+        return operation.set_message(&format!("{}, and ends after this: {wait}", error.message));
     }
     if is_late {
         return operation.fail(OpState::Failed, &kind.expired(observed, &wait), now);
@@ -240,9 +240,9 @@ fn advance_one(
         }
         Next::Stalled(stall) => {
             draft.plan.stalled_operations.insert(operation.id.clone(), stall);
-            operation.say(&wait);
+            operation.set_message(&wait);
         }
-        _ => operation.say(&wait),
+        _ => operation.set_message(&wait),
     }
 }
 
@@ -285,7 +285,7 @@ fn reason_to_stop(
     operation: &Operation,
 ) -> Option<(OpState, OperationError)> {
     let is_cancelled_in_time = is_withdrawn(observed, operation)
-        && kind.awaits_effect(operation)
+        && kind.is_commit_uncertain(operation)
         && kind.has_had_no_effect(observed, operation);
     if kind.committed(operation).is_some() && !is_cancelled_in_time {
         // Only a deletion or a hibernation of the Etcd is a reason to stop a committed operation.
@@ -346,7 +346,7 @@ impl Operation {
         }
 
         self.replicas = stage.replicas.or(self.replicas);
-        self.say(&stage.message);
+        self.set_message(&stage.message);
     }
 
     fn note(&mut self, result: OperationResult, now: Timestamp) {
@@ -361,7 +361,7 @@ impl Operation {
         self.ended_at = Some(format_time(now));
         self.deadline = None;
         self.member = None;
-        self.say(message);
+        self.set_message(message);
     }
 
     fn fail(&mut self, state: OpState, error: &OperationError, now: Timestamp) {

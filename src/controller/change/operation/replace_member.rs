@@ -18,7 +18,7 @@ use super::kind::{
 use crate::base::member::{EvictionRequest, MemberId, RemovalRequest, Task};
 use crate::controller::change::tls::failed_handshake;
 use crate::controller::etcd::Etcd;
-use crate::controller::observe::membership::{has_quorum, is_down, seen_in_cluster};
+use crate::controller::observe::membership::{has_quorum, is_down, member_lists_with_quorum};
 
 use crate::controller::observe::{CORRUPT, Membership, NOSPACE, Observed, Pod};
 use crate::controller::plan::{Cost, Priority, Proposal, Write};
@@ -86,7 +86,7 @@ impl OperationKind for ReplaceMember {
             .then(|| format!("the removal of {} has begun, and it has to join again", self.member))
     }
 
-    fn awaits_effect(&self, operation: &Operation) -> bool {
+    fn is_commit_uncertain(&self, operation: &Operation) -> bool {
         operation.is_at(&[OpStage::Remove])
     }
 
@@ -103,8 +103,8 @@ impl OperationKind for ReplaceMember {
             .deadline
             .as_ref()
             .is_some_and(|time| observed.inputs.is_older(time, REMOVED_WITHIN - timeout));
-        let is_listed =
-            seen_in_cluster(observed).all(|list| list.iter().any(|member| member.id == id));
+        let is_listed = member_lists_with_quorum(observed)
+            .all(|list| list.iter().any(|member| member.id == id));
         is_late && has_quorum(observed) && is_listed && !is_removed(observed, ordinal, id)
     }
 
@@ -208,7 +208,9 @@ impl ReplaceMember {
         }
 
         let is_listed = observed.inputs.member_id(ordinal).is_some()
-            || seen_in_cluster(observed).flatten().any(|listed| listed.name == self.member);
+            || member_lists_with_quorum(observed)
+                .flatten()
+                .any(|listed| listed.name == self.member);
         if !has_quorum(observed) || is_listed {
             return None;
         }

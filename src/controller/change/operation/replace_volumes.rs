@@ -180,7 +180,7 @@ fn why_incomplete(observed: &Observed) -> Option<String> {
     if observed.inputs.etcd.spec.replicas == 0 {
         return Some("no spare member joins while spec.replicas is 0".to_owned());
     }
-    let is_incomplete = observed.record.is_none()
+    let is_incomplete = observed.cluster_record.is_none()
         || observed.inputs.succession().is_some()
         || observed.inputs.is_joining();
     is_incomplete.then(|| "the cluster isn't complete yet".to_owned())

@@ -71,7 +71,7 @@ impl OperationKind for RotateCa {
     }
 
     fn admit(&self, etcd: &Etcd, _: u32) -> Result<(), OperationError> {
-        if !Port::ALL.iter().any(|port| etcd.desired().has_own_ca(*port)) {
+        if !Port::ALL.iter().any(|port| etcd.desired().uses_controller_ca(*port)) {
             let message = format!(
                 "{} has no CA of the controller: \
                  `etcd-warden explain docs/tls.md#replace-your-own-ca` says how to replace \
@@ -181,7 +181,7 @@ fn is_in_force(observed: &Observed, is_done: &dyn Fn(&ClusterCa) -> bool) -> boo
         return false;
     }
 
-    let mut own = Port::ALL.into_iter().filter(|port| etcd.desired().has_own_ca(*port));
+    let mut own = Port::ALL.into_iter().filter(|port| etcd.desired().uses_controller_ca(*port));
     own.all(|port| {
         let ca =
             secrets.find(&etcd.desired().ca_secret()).and_then(|secret| authority(secret, port));

@@ -19,7 +19,7 @@ use crate::controller::change::autoscaling::wants_defragmentation;
 use crate::controller::change::minor::downgrade_target;
 use crate::controller::change::source_stop::{LeadershipTransfer, transfer};
 use crate::controller::etcd::Etcd;
-use crate::controller::observe::membership::{has_departed, listed};
+use crate::controller::observe::membership::{cluster_members, has_departed};
 use crate::controller::observe::{Inputs, NOSPACE, Observed};
 use crate::controller::ops_task::OpsTask;
 use crate::etcd::checks::Schedule;
@@ -198,7 +198,7 @@ fn for_full_database(observed: &Observed) -> Option<RequestedOperation> {
     let mut id = format!("the database is full at {hour}, pods {pods_hash}");
     let alarms = inputs.reports().flat_map(|report| &report.alarms);
     if alarms.filter(|alarm| alarm.kind == NOSPACE).all(|it| has_departed(observed, it.member)) {
-        let members = listed(observed).unwrap_or_default().len();
+        let members = cluster_members(observed).unwrap_or_default().len();
         id = format!("{id}, of members that have left, while {members} remain");
     }
     let retry_id = format!("again, {id}");

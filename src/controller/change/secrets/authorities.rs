@@ -46,7 +46,7 @@ impl SecretPlanner<'_> {
         if stored.is_none()
             && let Some(why) = self.why_no_new_ca()
         {
-            self.errors.push(why.after(&format!("the Secret {name} doesn't exist, and ")));
+            self.errors.push(why.with_preface(&format!("the Secret {name} doesn't exist, and ")));
             return PortCas::default();
         }
 
@@ -134,7 +134,7 @@ impl SecretPlanner<'_> {
         let keeps_secrets = peers.certificates == security.wanted.peers.certificates;
         let has_peers = pods.len() > 1 || security.is_shared;
         is_lost
-            && self.observed.inputs.etcd.desired().has_own_ca(Port::Peers)
+            && self.observed.inputs.etcd.desired().uses_controller_ca(Port::Peers)
             && keeps_secrets
             && has_peers
             && pods.iter().any(|pod| pod.is_ready)
@@ -152,7 +152,7 @@ impl SecretPlanner<'_> {
             desired.spec.security.tls.as_ref().is_some_and(|tls| tls.ca_secret_name.is_some());
         self.observed.inputs.is_joining()
             && is_named
-            && Port::ALL.into_iter().any(|port| desired.has_own_ca(port))
+            && Port::ALL.into_iter().any(|port| desired.uses_controller_ca(port))
     }
 
     /// Returns the stored CA of a port, or a new CA if there is none or it is due. Returns `None`
@@ -165,7 +165,7 @@ impl SecretPlanner<'_> {
         let etcd = &self.observed.inputs.etcd;
         let now = self.observed.inputs.now;
         let (_, tls) = etcd.desired().issuer(port)?;
-        if !etcd.desired().has_own_ca(port) {
+        if !etcd.desired().uses_controller_ca(port) {
             return None;
         }
 

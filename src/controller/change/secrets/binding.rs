@@ -112,7 +112,7 @@ impl SecretPlanner<'_> {
     /// Whether the members reject what cert-manager has issued for an application, and accept the
     /// certificate in the binding.
     fn is_premature(&self, issued: &SecretData, binding: Option<&Secret>) -> bool {
-        if self.observed.inputs.etcd.desired().has_own_ca(Port::Clients) {
+        if self.observed.inputs.etcd.desired().uses_controller_ca(Port::Clients) {
             return false;
         }
         let Some(names) = self.observed.security.next.clients.secrets() else { return false };

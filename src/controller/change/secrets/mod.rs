@@ -14,7 +14,7 @@ use crate::base::member::security::{ROOT, TOKEN_KEY};
 use crate::controller::observe::Observed;
 use crate::controller::observe::secrets::Secrets;
 use crate::controller::plan::{Plan, Progress, Write};
-use crate::controller::render::protection::overlapping_cas;
+use crate::controller::render::protection::client_ca_bundle;
 use crate::controller::secret::{Secret, SecretData};
 use crate::controller::way_out::{Stall, WayOut};
 use crate::etcd::desired::{OwnSecret, Port};
@@ -55,7 +55,7 @@ fn plan_secrets(observed: &Observed, plan: &mut Plan) -> Progress {
     let issued = planner.certificates(Port::Clients, authorities.clients.as_ref());
 
     if let Some(changeover) = &observed.security.changeover {
-        let place = overlapping_cas(etcd);
+        let place = client_ca_bundle(etcd);
         planner.put(&place.secret, OPAQUE, data([(&place.key, &changeover.trusted)]));
     }
 

@@ -182,14 +182,17 @@ impl Takeover<'_> {
         let preface = format!("{replaced} of {} pods are replaced; ", all.len());
 
         let is_broken = |pod: &&Pod| {
-            !is_old(&pod.ordinal) && pod.outdated.is_some() && !pod.is_ready && !pod.is_terminating
+            !is_old(&pod.ordinal)
+                && pod.outdated_object.is_some()
+                && !pod.is_ready
+                && !pod.is_terminating
         };
         let (pod, proposal) = if let Some(pod) = observed.inputs.pods.iter().find(is_broken) {
             (pod, propose(observed, pod, Write::restart(pod, NEW_TEMPLATE), Priority::Repair))
         } else if let Some(wait) =
             all.clone().find_map(|ordinal| self.why_unconfirmed(ordinal, cluster))
         {
-            return Some(wait.after(&format!("{preface}waits: ")));
+            return Some(wait.with_preface(&format!("{preface}waits: ")));
         } else {
             let next =
                 all.filter(is_old).min_by_key(|ordinal| (self.is_leader(*ordinal), *ordinal))?;
@@ -204,7 +207,7 @@ impl Takeover<'_> {
                 Ok(()) => Progress::Working(format!("{} is next", pod.name)),
                 Err(wait) => wait,
             };
-        Some(progress.after(&preface))
+        Some(progress.with_preface(&preface))
     }
 
     /// Says why a pod isn't adopted yet, or why a new pod doesn't confirm the requested cluster.

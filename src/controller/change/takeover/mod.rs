@@ -161,7 +161,7 @@ pub(crate) fn next(observed: &Observed) -> Option<(TakeoverState, Plan)> {
         && let Some(stage) = progress.message()
     {
         let preface = format!("{stage}. That fails, and is tried again: ");
-        progress = Stall::from_sync_error(observed, write_error).after(&preface).into();
+        progress = Stall::from_sync_error(observed, write_error).with_preface(&preface).into();
     }
 
     plan.note(Mechanism::Takeover, progress);
@@ -209,7 +209,7 @@ pub(crate) fn preview(inputs: Inputs) -> TakeoverPreview {
 }
 
 /// Whether the inventory of an Etcd has to be read.
-pub(crate) fn may_concern(etcd: &Etcd) -> bool {
+pub(crate) fn needs_inventory(etcd: &Etcd) -> bool {
     if has_druid_finalizer(etcd) || wants_back(etcd) {
         return true;
     }

@@ -126,7 +126,7 @@ impl Security {
 
         // The source counts until the stored status shows that it has left, even if the member list
         // shows that earlier: operations are admitted by the stored status.
-        let has_others = observed.target.others.all > 0 || etcd.sources() > 0;
+        let has_others = observed.target.others.voters > 0 || etcd.source_member_count() > 0;
         let has_related_members = inputs
             .related_etcds
             .iter()

@@ -11,7 +11,7 @@ pub(super) fn autoscaling(observed: &Observed, plan: &Plan) -> Option<Assessment
         return None;
     }
 
-    let limits = plan.limits.iter().map(|limit| match limit {
+    let limits = plan.autoscaling_limits.iter().map(|limit| match limit {
         Limit::UpperBound(why) => (Reason::AtUpperBound, why.as_str()),
         Limit::Namespace(why) => (Reason::NamespaceLimit, why.as_str()),
         Limit::Rate(why) => (Reason::RateLimited, why.as_str()),

@@ -109,7 +109,7 @@ fn check_reports(observed: &Observed) -> Assessment {
 /// next to an etcd that doesn't serve reports a failure, which says nothing about the store.
 fn explain_pending_backup(observed: &Observed) -> Option<&'static str> {
     let inputs = &observed.inputs;
-    let has_recorded_cluster = observed.record.is_some();
+    let has_recorded_cluster = observed.cluster_record.is_some();
     let serving = || inputs.pods.iter().filter(|pod| pod.is_ready);
     if serving().next().is_none() {
         let is_new = !has_recorded_cluster || inputs.succession().is_some();

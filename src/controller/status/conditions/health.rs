@@ -9,7 +9,7 @@ use crate::base::text::size;
 use crate::controller::change::bootstrap::incomplete_bootstrap;
 use crate::controller::change::operation::DEFRAGMENTATION;
 use crate::controller::observe::membership::{
-    has_departed, has_quorum, is_own, listed, missing_quorum, unhealthy_others,
+    cluster_members, has_departed, has_quorum, is_own, missing_quorum, unhealthy_others,
 };
 use crate::controller::observe::{CORRUPT, Observed, Pod, clusters};
 use crate::controller::plan::{Mechanism, Plan};
@@ -65,7 +65,7 @@ pub(super) fn ready(observed: &Observed, plan: &Plan) -> Option<Assessment> {
             Reason::Terminating,
             format!("it is being deleted; {}", describe_waits(observed)),
         )
-    } else if observed.record.is_none() {
+    } else if observed.cluster_record.is_none() {
         // No cluster is recorded yet, so it has had no quorum that it could lose.
         let why =
             incomplete_bootstrap(observed).map_or_else(|| describe_waits(observed), String::from);
@@ -189,7 +189,7 @@ pub(super) fn writable(observed: &Observed, plan: &Plan) -> Option<Assessment> {
 
 /// Finds a listed member that doesn't belong to this Etcd.
 fn find_foreign_member(observed: &Observed, id: MemberId) -> Option<&Listed> {
-    listed(observed)?.iter().find(|member| member.id == id && !is_own(observed, member))
+    cluster_members(observed)?.iter().find(|member| member.id == id && !is_own(observed, member))
 }
 
 fn describe_alarm(observed: &Observed, Alarm { kind, member }: &Alarm) -> String {
@@ -285,7 +285,7 @@ pub(super) fn data_volumes_ready(observed: &Observed, _: &Plan) -> Option<Assess
     // For a member in `status.members`, only an etcd that answers shows that the data can be read.
     let is_proved = |pod: &Pod| {
         let etcd_answers = pod.role().is_some();
-        let is_member = inputs.lists(pod);
+        let is_member = inputs.is_listed_in_status(pod);
         etcd_answers || !is_member || !Safeguard::PresentEvidence.is_on()
     };
     let has_reported = |ordinal: &u32| {

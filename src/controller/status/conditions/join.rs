@@ -56,7 +56,7 @@ pub(super) fn members_agree(observed: &Observed, _: &Plan) -> Option<Assessment>
     }
 
     let reason = |is_equal| if is_equal { Reason::HashesEqual } else { Reason::NotCompared };
-    let is_requested = observed.wished_comparison().is_some();
+    let is_requested = observed.compare_annotation().is_some();
     match observed.latest_comparison() {
         Some(comparison) if comparison.verdict == Verdict::Equal && is_requested => {
             Some(assessment(Reason::EqualOnRequest, &comparison.message))

@@ -41,14 +41,14 @@ pub(super) fn all_members_updated(observed: &Observed, plan: &Plan) -> Option<As
 pub(super) fn reconciling(observed: &Observed, plan: &Plan) -> Option<Assessment> {
     let phase = Phase::now(observed, plan, observed.inputs.is_joined());
     // A volume that does grow makes the phase `Updating`.
-    let has_stalled_growth = phase == Phase::Running && plan.is_open(Mechanism::Growth);
+    let has_stalled_growth = phase == Phase::Running && plan.is_unfinished(Mechanism::Growth);
     if stalled(observed, plan).reason.status() == ConditionStatus::True || has_stalled_growth {
         return Some(assessment(Reason::Stalled, "see the condition Stalled"));
     }
 
     Some(match phase {
         // A member has failed outside of any change, and has yet to start again.
-        Phase::Running if plan.is_open(Mechanism::Return) => {
+        Phase::Running if plan.is_unfinished(Mechanism::MemberStart) => {
             assessment(Reason::NothingInProgress, "no change is under way")
         }
         Phase::Running | Phase::Hibernated => {
@@ -94,7 +94,7 @@ pub(super) fn scale_operation_complete(observed: &Observed, plan: &Plan) -> Opti
 
     let new: Vec<String> = new_members(observed).collect();
     // Until a cluster is recorded, all members are new.
-    let is_scaling_out = observed.record.is_some() && !new.is_empty();
+    let is_scaling_out = observed.cluster_record.is_some() && !new.is_empty();
     Some(match departure(observed, plan) {
         Some(next) if wanted < present => {
             assessment(Reason::ScalingIn, format!("{present} members become {wanted}: {next}"))

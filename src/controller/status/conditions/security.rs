@@ -49,7 +49,7 @@ fn check_tls(observed: &Observed, plan: &Plan) -> Assessment {
     // A hazard is a reason why a member wouldn't return from a restart.
     let hazard = security.hazard.as_ref().map(|hazard| Stall::from_hazard(observed, hazard));
     if let Some(why) = security.errors.first().cloned().or_else(|| hazard.map(String::from)) {
-        if plan.is_open(Mechanism::Secrets) {
+        if plan.is_unfinished(Mechanism::Secrets) {
             return assessment(Reason::Changing, "the certificates are being issued");
         }
         return assessment(Reason::InvalidSecret, why);
@@ -139,7 +139,7 @@ pub(super) fn authentication_ready(observed: &Observed, plan: &Plan) -> Option<A
     if let Some(Err(error)) = &security.passwords {
         return Some(match secrets_error(plan) {
             Some(why) => assessment(Reason::InvalidSecret, why),
-            None if plan.is_open(Mechanism::Secrets) => {
+            None if plan.is_unfinished(Mechanism::Secrets) => {
                 assessment(Reason::Changing, "the passwords are being generated")
             }
             None => assessment(Reason::InvalidSecret, error.to_string()),

@@ -30,7 +30,7 @@ pub struct Validation {
     /// The path of the rule's node in the schema, such as `spec.etcd`. The root's path is empty.
     pub path: &'static str,
     /// Which variants of the CRD contain the rule: the full one, the structural one, or both.
-    pub stands: In,
+    pub variants: In,
     /// The field below the node that the error names.
     pub field: Option<&'static str>,
     /// The reason in the error.
@@ -79,7 +79,7 @@ impl Validation {
         Self {
             rule,
             path,
-            stands: In::Full,
+            variants: In::Full,
             field: None,
             reason: Reason::Invalid,
             expression: expression.into(),
@@ -96,7 +96,7 @@ impl Validation {
         message: impl Into<String>,
     ) -> Self {
         Self {
-            stands: In::Both,
+            variants: In::Both,
             reason: Reason::Forbidden,
             ..Self::new(rule, path, expression, message)
         }
@@ -150,7 +150,7 @@ pub fn validations() -> Vec<Validation> {
 /// Adds the rules of one variant of the CRD to its schema, each at its node.
 pub(super) fn apply(schema: &mut Value, strength: Strength) -> Result<(), SchemaPathError> {
     for validation in
-        validations().iter().filter(|validation| validation.stands.applies_to(strength))
+        validations().iter().filter(|validation| validation.variants.applies_to(strength))
     {
         let node = node::at(schema, validation.path)?;
         match node.get_mut("x-kubernetes-validations").and_then(Value::as_array_mut) {

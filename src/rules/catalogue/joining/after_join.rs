@@ -54,7 +54,7 @@ pub(super) fn bootstrap_member_renamed(change: &Change<'_>, report: &mut Report)
             value(quote(former).if_removed("the stored name"))
         );
         let draft = invalid(format_args!("{BOOTSTRAP}.members[{index}].name"), name);
-        report.add(draft.because(problem).fix(fix).reads(&["../../[*].name"]));
+        report.add(draft.because(problem).fix(fix).with_input_fields(&["../../[*].name"]));
     }
 }
 
@@ -104,7 +104,7 @@ fn do_sources_leave(change: &Change<'_>) -> bool {
 }
 
 pub(super) fn edit_after_join(change: &Change<'_>, warnings: &mut WarningCollector) {
-    let has_joined = change.old.is_complete() && change.old.bootstrap().is_some();
+    let has_joined = change.old.is_join_complete() && change.old.bootstrap().is_some();
     if !has_joined {
         return;
     }

@@ -167,7 +167,7 @@ fn check_tls_switch(change: &Change<'_>, port: Port) -> Option<Finding> {
         (true, false) => (old.field(), "TLS can't be switched off"),
         _ => return None,
     };
-    Some(forbid_setting_edit(change, field, edit.into()).reads(TLS_FIELDS))
+    Some(forbid_setting_edit(change, field, edit.into()).with_input_fields(TLS_FIELDS))
 }
 
 fn forbid_setting_edit(change: &Change<'_>, field: impl Display, edit: Phrase) -> Finding {

@@ -157,7 +157,9 @@ fn check_name_stems(view: &View<'_>, report: &mut Report) {
             phrase!("etcd-druid's CRD rejects a source member that begins with {}", quote(&stem));
         let finding = invalid(name_field(index), name).because(problem).fix(other_name_fix(view));
         let finding = finding.if_kept(KEEP_NAME_FIX).depends_on(own);
-        report.add(finding.related_to(MEMBER_NAME_PREFIX).reads(&[NAME, MEMBER_NAME_PREFIX]));
+        report.add(
+            finding.related_to(MEMBER_NAME_PREFIX).with_input_fields(&[NAME, MEMBER_NAME_PREFIX]),
+        );
     }
 }
 
@@ -177,7 +179,7 @@ fn check_advertised_at_zero(view: &View<'_>, report: &mut Report) {
             let problem = "etcd-druid's CRD rejects the name of any member here at 0 replicas";
             let fix = phrase!("keep spec.replicas above 0, or {}", removal("remove the field"));
             let finding = forbidden(field).because(problem).fix(fix);
-            report.add(finding.related_to(REPLICAS).reads(&[REPLICAS]));
+            report.add(finding.related_to(REPLICAS).with_input_fields(&[REPLICAS]));
         }
     }
 }

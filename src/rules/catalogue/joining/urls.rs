@@ -112,7 +112,7 @@ pub(super) fn bootstrap_client_endpoint_own(view: &View<'_>, _: &Settings, repor
     check_own_names(view, &urls, report);
     // After the join, this Etcd may advertise an endpoint of the source, such as a load balancer
     // that now leads to the new members.
-    let is_join_complete = view.is_complete();
+    let is_join_complete = view.is_join_complete();
     if !is_join_complete {
         let own = view.additional_urls(Port::Clients);
         check_advertised(view, &urls, &own, report);

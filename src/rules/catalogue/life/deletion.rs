@@ -67,7 +67,7 @@ pub(super) fn orphan_delete(view: &View<'_>, settings: &Settings, _: &str, repor
 /// Announces that the controller removes the Etcd's members from the shared cluster first.
 pub(super) fn leaving(view: &View<'_>, settings: &Settings, warnings: &mut WarningCollector) {
     let Some(shared) = SharedCluster::from_view(view) else { return };
-    let own_members = shared.targets;
+    let own_members = shared.own_members;
     if own_members == 0 || !leaves_first(view, settings) {
         return;
     }

@@ -34,7 +34,7 @@ pub(super) fn image_minor_jump(change: &Change<'_>, report: &mut Report) {
 
     let InputFinding { problem, fix } = explain_jump(old, new, change);
     let problem = phrase!("{} can't follow etcd {}: {}", quote(image), plain(old), problem);
-    report.add(forbidden(IMAGE).because(problem).fix(fix).reads(&[ALLOW_DOWNGRADE]));
+    report.add(forbidden(IMAGE).because(problem).fix(fix).with_input_fields(&[ALLOW_DOWNGRADE]));
 }
 
 /// Returns the oldest minor that a voter runs, as etcd-warden's controller has seen it.

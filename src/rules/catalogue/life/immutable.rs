@@ -34,7 +34,7 @@ pub(super) fn storage_class_immutable(change: &Change<'_>, report: &mut Report) 
     if let Some(finding) =
         check_immutable(change, "spec.storageClass", |spec| &spec.storage_class, other_way)
     {
-        report.add(finding.reads(&[REPLACE_VOLUMES]));
+        report.add(finding.with_input_fields(&[REPLACE_VOLUMES]));
     }
 }
 

@@ -1,8 +1,6 @@
 //! Hibernation, scale-in, deletion and the `leave` finalizer of an Etcd that shares its cluster.
 //!
-//! In a `SharedCluster`, `targets` counts this Etcd's members. `sources` counts all other running
-//! members and `stopped` the hibernated ones, whether they belong to a source or to a *joiner*: an
-//! Etcd that has joined this one.
+//! The other members belong to a source, or to a *joiner*: an Etcd that has joined this one.
 
 use crate::base::text::counted;
 use crate::base::text::phrase::{Phrase, bare, phrase, plain, string};
@@ -68,7 +66,7 @@ pub(super) fn leave_finalizer_held(change: &Change<'_>, report: &mut Report) {
         forbidden("metadata.finalizers")
             .because(problem)
             .fix(fix)
-            .reads(&[ALLOW_QUORUM_LOSS_FIELD]),
+            .with_input_fields(&[ALLOW_QUORUM_LOSS_FIELD]),
     );
 }
 
@@ -85,7 +83,7 @@ pub(super) fn joined_hibernate(change: &Change<'_>, report: &mut Report) {
     };
     // `shared` is from the stored Etcd, but this update may add the annotation `sources-removed`.
     let is_alone = shared.others == OtherVoters::PerhapsRemoved && are_sources_removed(change.new);
-    let are_others_hibernated = shared.sources == 0;
+    let are_others_hibernated = shared.running_others == 0;
     if is_alone || are_others_hibernated {
         return;
     }
@@ -98,7 +96,7 @@ pub(super) fn joined_hibernate(change: &Change<'_>, report: &mut Report) {
     );
     let fix = phrase!("{}, or {} if the cluster may stop", first, advise_allowing_loss(change.old));
     let finding = forbidden(REPLICAS).because(problem).fix(fix);
-    report.add(finding.reads(&[ALLOW_QUORUM_LOSS_FIELD, SOURCES_REMOVED_FIELD]));
+    report.add(finding.with_input_fields(&[ALLOW_QUORUM_LOSS_FIELD, SOURCES_REMOVED_FIELD]));
 }
 
 /// Rejects an update for which etcd-druid removes members, if other Etcds have joined the cluster.
@@ -116,7 +114,9 @@ pub(super) fn joined_scale_in(change: &Change<'_>, report: &mut Report) {
          lost",
         advise_allowing_loss(change.old)
     );
-    report.add(forbidden(field).because(problem).fix(fix).reads(&[ALLOW_QUORUM_LOSS_FIELD]));
+    report.add(
+        forbidden(field).because(problem).fix(fix).with_input_fields(&[ALLOW_QUORUM_LOSS_FIELD]),
+    );
 }
 
 /// Rejects the deletion of a part of a shared cluster if the other members would lose their
@@ -171,7 +171,7 @@ fn describe_loss(shared: SharedCluster) -> Phrase {
         OtherVoters::Joiners => "joined",
         OtherVoters::Both => "other",
     };
-    let remaining = match (shared.sources, shared.stopped) {
+    let remaining = match (shared.running_others, shared.stopped) {
         (1, 0) | (0, 1) => phrase!("the {} member alone is less", others),
         (_, 0) | (0, _) => phrase!("the {} members alone are fewer", others),
         (running, _) => phrase!("the running ones, {}, are fewer", running),
@@ -179,9 +179,9 @@ fn describe_loss(shared: SharedCluster) -> Phrase {
     phrase!(
         "the cluster of this Etcd {} {} {} and {}, and {} than its quorum of {}",
         if shared.is_worst_case { "may have" } else { "has" },
-        shared.sources + shared.stopped,
+        shared.running_others + shared.stopped,
         others,
-        plain(counted(shared.targets, "own member")),
+        plain(counted(shared.own_members, "own member")),
         remaining,
         shared.quorum()
     )

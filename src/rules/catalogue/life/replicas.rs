@@ -79,7 +79,7 @@ pub(super) fn replicas_no_shrink(change: &Change<'_>, report: &mut Report) {
         return;
     };
     // The finalizers show whether etcd-druid runs the Etcd.
-    report.add(finding.reads(&["metadata.finalizers.**"]));
+    report.add(finding.with_input_fields(&["metadata.finalizers.**"]));
 }
 
 pub(super) fn even_replicas(view: &View<'_>, warnings: &mut WarningCollector) {
@@ -97,7 +97,9 @@ pub(super) fn even_replicas(view: &View<'_>, warnings: &mut WarningCollector) {
     } else {
         phrase!("write {}, or {} for a new cluster", value(replicas + 1), value(replicas - 1))
     };
-    warnings.add(field_warning(REPLICAS, problem).showing(replicas).fix(fix).reads(&[BOOTSTRAP]));
+    warnings.add(
+        field_warning(REPLICAS, problem).showing(replicas).fix(fix).with_input_fields(&[BOOTSTRAP]),
+    );
 }
 
 pub(super) fn scale_in(change: &Change<'_>, warnings: &mut WarningCollector) {

@@ -20,8 +20,8 @@ pub(super) fn takeover_frozen(change: &Change<'_>, report: &mut Report) {
     }
 
     for port in Port::ALL {
-        // `own_tls` is the TLS that etcd-druid sees. Its `source` is `None` if TLS is off.
-        if old.own_tls(port).source != new.own_tls(port).source {
+        // `tls_under_druid` is the TLS that etcd-druid sees. Its `source` is `None` if TLS is off.
+        if old.tls_under_druid(port).source != new.tls_under_druid(port).source {
             report.add(forbid_change(port.field(TlsSource::Own)));
         }
 

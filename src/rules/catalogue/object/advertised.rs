@@ -58,7 +58,7 @@ pub(super) fn advertised_urls(view: &View<'_>, settings: &Settings, report: &mut
         let tls = match settings.operator() {
             Operator::Warden => view.tls(port),
             // etcd-druid ignores the TLS that `spec.security` switches on.
-            Operator::Druid => view.own_tls(port),
+            Operator::Druid => view.tls_under_druid(port),
         };
         check_scheme(view, &urls, kind, tls, report);
         check_host(&urls, kind, report);

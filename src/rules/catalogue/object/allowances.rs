@@ -12,8 +12,8 @@ use crate::rules::input::embedded::volumes;
 use crate::rules::input::{NAME, NAMESPACE, STORE, Settings, View};
 
 const WARNING_ID: &str = "not-allowed";
-/// Tells `reads` that a finding depends on every field below its own. `lint` withholds the finding
-/// if one of these fields has a placeholder.
+/// Tells `with_input_fields` that a finding depends on every field below its own. `lint` withholds
+/// the finding if one of these fields has a placeholder.
 const ALL_NESTED_FIELDS: &[&str] = &["./**"];
 
 /// Returns a warning for each thing that an object newly asks for, and the administrator doesn't
@@ -48,7 +48,7 @@ fn find_disallowed(view: &View<'_>, allowances: &Allowances) -> Vec<Finding> {
             found.push(
                 warning(volume.path, problem)
                     .fix(or_ask_administrator("remove the volume and its mounts"))
-                    .reads(ALL_NESTED_FIELDS),
+                    .with_input_fields(ALL_NESTED_FIELDS),
             );
         }
     }
@@ -63,7 +63,7 @@ fn check_account(view: &View<'_>, allowances: &Allowances) -> Option<Finding> {
     Some(
         warning("spec.serviceAccountName", problem)
             .fix(or_ask_administrator(removal("remove the field")))
-            .reads(&[NAME, NAMESPACE]),
+            .with_input_fields(&[NAME, NAMESPACE]),
     )
 }
 
@@ -85,7 +85,7 @@ fn check_local_store(view: &View<'_>, allowances: &Allowances) -> Option<Finding
     // The cluster would run without backups. So this warning is marked unsafe, which rejects the
     // Etcd unless the administrator has given `not-allowed` a level.
     let loses_backups = true;
-    Some(finding.reads(ALL_NESTED_FIELDS).unsafe_if(loses_backups))
+    Some(finding.with_input_fields(ALL_NESTED_FIELDS).rejects_under_controller_if(loses_backups))
 }
 
 fn or_ask_administrator(fix: impl Into<Phrase>) -> Phrase {

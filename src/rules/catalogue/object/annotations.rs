@@ -122,7 +122,7 @@ fn check_pod_annotation(
             .because(phrase!("the pods of {} have no such container", settings.operator().name()))
             .fix(fix);
         // These two fields decide which containers the pods have.
-        Some(finding.reads(&[STORE_PROVIDER, "spec.runAsRoot"]))
+        Some(finding.with_input_fields(&[STORE_PROVIDER, "spec.runAsRoot"]))
     } else if name == POD_SECCOMP || name.starts_with(CONTAINER_SECCOMP) {
         check_profile(field, value?, "docker/default")
     } else if name == DELETION_COST {

@@ -81,7 +81,7 @@ pub(super) fn backup_store_shared(view: &View<'_>, _: &Settings, report: &mut Re
 
     let draft = invalid(STORE_PREFIX, prefix)
         .because(phrase!("the backups of {} are there already", bare(other_etcd)));
-    report.add(draft.fix(fix).reads(&["spec.backup.store.**"]));
+    report.add(draft.fix(fix).with_input_fields(&["spec.backup.store.**"]));
 }
 
 /// Warns if a period of 0 switches delta snapshots or garbage collection off.
@@ -109,6 +109,6 @@ pub(super) fn store_without_provider(view: &View<'_>, warnings: &mut WarningColl
         let draft = field_warning(STORE, "has no provider: no backups are taken");
         let finding = draft.fix("write its provider, such as \"aws\", and its container");
         // Under etcd-warden's controller, an unsafe warning rejects the Etcd by default.
-        warnings.add(finding.unsafe_if(true));
+        warnings.add(finding.rejects_under_controller_if(true));
     }
 }

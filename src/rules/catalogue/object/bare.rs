@@ -30,7 +30,10 @@ fn warn_of_bare_key(field: &str) -> Finding {
     };
     let draft = field_warning(field, "has no value, so it is switched off");
     let protects = [SECURITY, AUTHENTICATION].contains(&field) || TLS_FIELDS.contains(&field);
-    draft.fix(phrase!("{}, or remove the key", switch_on)).with_id(BARE_KEY).unsafe_if(protects)
+    draft
+        .fix(phrase!("{}, or remove the key", switch_on))
+        .with_id(BARE_KEY)
+        .rejects_under_controller_if(protects)
 }
 
 fn find_bare_keys(object: &Value) -> Vec<&'static str> {

@@ -89,7 +89,7 @@ fn check_storage(view: &View<'_>, storage: &StorageBounds<'_>, report: &mut Repo
                 invalid(MAX_QUOTA, &most.text)
                     .because(problem)
                     .fix("write more, or lower that")
-                    .reads(&["spec.etcd"]),
+                    .with_input_fields(&["spec.etcd"]),
             );
         }
     }
@@ -108,7 +108,7 @@ fn check_capacity_above_quota(view: &View<'_>) -> Option<Finding> {
         bare(quota.text)
     ));
     let fix = phrase!("write {}, or lower the quota", value(advised_capacity(view, quota.amount)));
-    Some(draft.fix(fix).reads(&[QUOTA]))
+    Some(draft.fix(fix).with_input_fields(&[QUOTA]))
 }
 
 /// A container resource whose request the controller scales: CPU or memory.
@@ -118,7 +118,7 @@ struct ScaledResource {
     bound: for<'b, 'a> fn(&'b Compute<'a>) -> &'b Field<IntOrText<'a>>,
     example: &'static str,
     /// The other fields that a finding about the upper bound depends on.
-    reads: &'static [&'static str],
+    input_fields: &'static [&'static str],
 }
 
 const SCALED_RESOURCES: [ScaledResource; 2] = [
@@ -126,13 +126,13 @@ const SCALED_RESOURCES: [ScaledResource; 2] = [
         name: "cpu",
         bound: |bounds| &bounds.cpu,
         example: "500m",
-        reads: &["../../minAllowed.cpu"],
+        input_fields: &["../../minAllowed.cpu"],
     },
     ScaledResource {
         name: "memory",
         bound: |bounds| &bounds.memory,
         example: "2Gi",
-        reads: &["../../minAllowed.memory"],
+        input_fields: &["../../minAllowed.memory"],
     },
 ];
 
@@ -158,7 +158,7 @@ fn check_compute(view: &View<'_>, compute: &ComputeBounds<'_>, report: &mut Repo
 
         if most_field.is_absent() && !least_field.is_absent() {
             let draft = required(&most_path).because("only what has an upper bound is scaled");
-            report.add(draft.fix("write one").reads(scaled.reads));
+            report.add(draft.fix("write one").with_input_fields(scaled.input_fields));
         }
 
         let least = read_bound(&least_path, least_field, scaled.example.into(), report);
@@ -166,7 +166,9 @@ fn check_compute(view: &View<'_>, compute: &ComputeBounds<'_>, report: &mut Repo
             continue;
         };
         if let Some(why) = explain_upper_bound(scaled.name, least, most.amount, resources) {
-            report.add(invalid(most_path, &most.text).explain(why).reads(scaled.reads));
+            report.add(
+                invalid(most_path, &most.text).explain(why).with_input_fields(scaled.input_fields),
+            );
         }
     }
 }

@@ -141,5 +141,5 @@ pub(crate) fn overlapping_prefix(other: &str) -> Finding {
         bare(other)
     );
     let finding = warning(STORE_PREFIX, problem).fix("write another prefix");
-    finding.reads(&["spec.backup.store.**"]).with_id(DRUID_PREFIX)
+    finding.with_input_fields(&["spec.backup.store.**"]).with_id(DRUID_PREFIX)
 }

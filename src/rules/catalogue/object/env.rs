@@ -48,9 +48,9 @@ fn check_unique_names(list: &JsonNode<'_, '_>, report: &mut Report) {
 }
 
 fn check_variable(variable: &JsonNode<'_, '_>, report: &mut Report) {
-    let name = variable.given("name");
-    let literal = variable.given("value");
-    let source = variable.given("valueFrom");
+    let name = variable.non_empty_field("name");
+    let literal = variable.non_empty_field("value");
+    let source = variable.non_empty_field("valueFrom");
     if name.fails(is_variable_name) {
         let draft = name.invalid().because("isn't the name of a variable");
         report.add(draft.fix("write A-Z a-z 0-9 _ - ., without a digit at the beginning"));
@@ -75,8 +75,8 @@ fn check_variable(variable: &JsonNode<'_, '_>, report: &mut Report) {
     }
 
     for reference in [source.field("secretKeyRef"), source.field("configMapKeyRef")] {
-        report.add(reference.given("name").check_object_name());
-        report.add(reference.given("key").check_data_key());
+        report.add(reference.non_empty_field("name").check_object_name());
+        report.add(reference.non_empty_field("key").check_data_key());
     }
     downward::check(&source, downward::VARIABLE_FIELD_PATHS, report);
 }

@@ -31,7 +31,7 @@ pub(super) fn etcd_settings(view: &View<'_>, _: &Settings, report: &mut Report) 
         }
         Some(other) => {
             let fix = phrase!("write an object, such as {}", value("{election-timeout: 2500}"));
-            report.add(invalid(SETTINGS, &other.to_string()).fix(fix).reads(&["./**"]));
+            report.add(invalid(SETTINGS, &other.to_string()).fix(fix).with_input_fields(&["./**"]));
         }
     }
 
@@ -53,7 +53,11 @@ fn check_each_setting(all: &settings::Settings, view: &View<'_>, report: &mut Re
         };
 
         let finding = finding.explain(why);
-        report.add(finding.reads(if name == CIPHERS { CIPHER_DEPENDENCIES } else { &["./**"] }));
+        report.add(finding.with_input_fields(if name == CIPHERS {
+            CIPHER_DEPENDENCIES
+        } else {
+            &["./**"]
+        }));
     }
 }
 
@@ -75,7 +79,7 @@ fn check_http2(view: &View<'_>) -> Option<Finding> {
     let [one, other] = OF_HTTP2;
     let draft = invalid(format_args!("{SETTINGS}[{CIPHERS}]"), &suites);
     let draft = draft.because("etcd serves no client without a suite that HTTP/2 requires");
-    Some(draft.fix(phrase!("add {} or {}", one, other)).reads(CIPHER_DEPENDENCIES))
+    Some(draft.fix(phrase!("add {} or {}", one, other)).with_input_fields(CIPHER_DEPENDENCIES))
 }
 
 fn check_health_range(

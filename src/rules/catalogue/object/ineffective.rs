@@ -31,7 +31,9 @@ pub(super) fn field_ignored(view: &View<'_>, warnings: &mut WarningCollector) {
         } else {
             removal("remove the field")
         };
-        warnings.add(warn_of_ignored(field, why, fix).unsafe_if(is_unsupported_provider));
+        warnings.add(
+            warn_of_ignored(field, why, fix).rejects_under_controller_if(is_unsupported_provider),
+        );
     }
 
     check_reserved(view, VARIABLES, "name", reserved_name, warnings);
@@ -141,18 +143,18 @@ fn check_settings(view: &View<'_>, warnings: &mut WarningCollector) {
 }
 
 /// Warns if the setting `name` is present. The caller has found that the setting or field `needed`
-/// is off. `reads` lists the fields that decide that.
+/// is off. `input_fields` lists the fields that decide that.
 fn warn_if_set_without(
     view: &View<'_>,
     name: &'static str,
     needed: &'static str,
-    reads: &'static [&'static str],
+    input_fields: &'static [&'static str],
     warnings: &mut WarningCollector,
 ) {
     if setting(view, name).is_some() {
         let problem = phrase!("the setting {} has no effect alone", name);
         let draft = warning(format_args!("{SETTINGS}[{name}]"), problem);
-        warnings.add(draft.fix(phrase!("set {}", needed)).reads(reads));
+        warnings.add(draft.fix(phrase!("set {}", needed)).with_input_fields(input_fields));
     }
 }
 
@@ -165,7 +167,7 @@ fn check_volumes(view: &View<'_>, warnings: &mut WarningCollector) {
             let draft =
                 warning(volume.path, phrase!("no container mounts the volume {}", quote(name)));
             let finding = draft.fix("add it to spec.etcd.volumeMounts or spec.backup.volumeMounts");
-            warnings.add(finding.reads(&["spec.*.volumeMounts[*].name", "./name"]));
+            warnings.add(finding.with_input_fields(&["spec.*.volumeMounts[*].name", "./name"]));
         }
     }
 }

@@ -45,7 +45,11 @@ fn check_downgrade(view: &View<'_>) -> Option<Finding> {
     };
     let draft =
         forbidden("spec.etcd.allowDowngrade").because("a full snapshot must precede a downgrade");
-    Some(draft.fix(phrase!("{}, or {}", fix, removal("remove this field"))).reads(&[STORE]))
+    Some(
+        draft
+            .fix(phrase!("{}, or {}", fix, removal("remove this field")))
+            .with_input_fields(&[STORE]),
+    )
 }
 
 fn advise_schedule() -> Phrase {
@@ -78,7 +82,7 @@ fn check_time_zone(zone: &str) -> Option<Finding> {
     Some(
         draft
             .fix(phrase!("write a name of the tz database, such as {}", string(example)))
-            .reads(&["../schedule"]),
+            .with_input_fields(&["../schedule"]),
     )
 }
 

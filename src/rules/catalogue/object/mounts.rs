@@ -27,14 +27,14 @@ pub(super) fn volume_mounts(view: &View<'_>, settings: &Settings, report: &mut R
         let mut paths = BTreeSet::new();
         for mount in list.named_items() {
             check_shape(&mount, &SHAPE, settings, report);
-            let name = mount.given("name");
+            let name = mount.non_empty_field("name");
             let names_unknown_volume = name.fails(|name| volume_names.contains(name));
             if names_unknown_volume {
                 let draft = name.invalid().because("spec.volumes has no such volume");
-                report.add(draft.fix("add it").reads(&["spec.volumes[*].name"]));
+                report.add(draft.fix("add it").with_input_fields(&["spec.volumes[*].name"]));
             }
 
-            let path = mount.given("mountPath");
+            let path = mount.non_empty_field("mountPath");
             if path.value.is_string() && !paths.insert(path.text()) {
                 let draft =
                     duplicate(path.path, path.text()).because("another mount has this path");
@@ -49,7 +49,7 @@ pub(super) fn volume_mounts(view: &View<'_>, settings: &Settings, report: &mut R
 fn check_names<'a>(view: &View<'a>, report: &mut Report) -> BTreeSet<&'a str> {
     let mut names = BTreeSet::new();
     for volume in volumes(view).named_items() {
-        let name = volume.given("name");
+        let name = volume.non_empty_field("name");
         if !names.insert(name.text()) {
             let draft = duplicate(name.path, name.text()).because("another volume has this name");
             report.add(draft.fix("rename one of the two"));
@@ -63,8 +63,8 @@ fn check_names<'a>(view: &View<'a>, report: &mut Report) -> BTreeSet<&'a str> {
 }
 
 fn check_options(mount: &JsonNode<'_, '_>, report: &mut Report) {
-    let path = mount.given("subPath");
-    let expression = mount.given("subPathExpr");
+    let path = mount.non_empty_field("subPath");
+    let expression = mount.non_empty_field("subPathExpr");
     report.add(path.check_relative_path());
     report.add(expression.check_relative_path());
     if expression.is_set() && path.is_set() {
@@ -72,8 +72,8 @@ fn check_options(mount: &JsonNode<'_, '_>, report: &mut Report) {
         report.add(draft.fix(removal("remove one of the two")));
     }
 
-    let propagation = mount.given("mountPropagation");
-    let recursive = mount.given("recursiveReadOnly");
+    let propagation = mount.non_empty_field("mountPropagation");
+    let recursive = mount.non_empty_field("recursiveReadOnly");
     // Bidirectional isn't allowed, since it needs a privileged container.
     report.add(propagation.check_word(&["None", "HostToContainer"]));
     report.add(recursive.check_word(&["Disabled", "IfPossible", "Enabled"]));
@@ -85,7 +85,7 @@ fn check_options(mount: &JsonNode<'_, '_>, report: &mut Report) {
         report.add(
             draft
                 .fix(phrase!("write that, or {}", removal("remove the field")))
-                .reads(&["../readOnly"]),
+                .with_input_fields(&["../readOnly"]),
         );
     }
 }

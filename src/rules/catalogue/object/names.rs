@@ -175,7 +175,7 @@ pub(super) fn member_name_prefix(view: &View<'_>, _: &Settings, report: &mut Rep
             .because(problem)
             .fix(fix)
             .depends_on(longest)
-            .reads(&[NAME]),
+            .with_input_fields(&[NAME]),
     );
 }
 

@@ -30,8 +30,9 @@ pub(super) fn ports(view: &View<'_>, _: &Settings, report: &mut Report) {
         let how = if other.is_set { "is the same port" } else { "has it by default" };
         let first = port.field.min(other.field);
         let second = port.field.max(other.field);
-        let finding =
-            collision(port, number, other.field, how).related_to(other.field).reads(&["spec.etcd"]);
+        let finding = collision(port, number, other.field, how)
+            .related_to(other.field)
+            .with_input_fields(&["spec.etcd"]);
         report.add(finding.same_at("ports", format_args!("{first} {second} {number}")));
     }
 }

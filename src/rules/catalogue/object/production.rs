@@ -46,7 +46,7 @@ pub(super) fn require_tls(view: &View<'_>, settings: &Settings, report: &mut Rep
         return;
     }
 
-    let reads = if is_default_check { FIELDS_OF_DEFAULT_CHECK } else { TLS_FIELDS };
+    let input_fields = if is_default_check { FIELDS_OF_DEFAULT_CHECK } else { TLS_FIELDS };
     for port in Port::ALL {
         let Some(mut finding) = check_tls(view, port, settings.operator()) else { continue };
         if is_default_check {
@@ -55,7 +55,7 @@ pub(super) fn require_tls(view: &View<'_>, settings: &Settings, report: &mut Rep
 
         // Ratcheting compares only the port, and neither the field nor a value. So a stored Etcd
         // without TLS may take an intermediate step, such as TLS with `plainClients`.
-        report.add(finding.same_at(port.field(TlsSource::Own), "").reads(reads));
+        report.add(finding.same_at(port.field(TlsSource::Own), "").with_input_fields(input_fields));
     }
 }
 

@@ -71,5 +71,5 @@ pub(super) fn quota_above_storage(view: &View<'_>, warnings: &mut WarningCollect
     } else {
         return;
     };
-    warnings.add(finding.reads(&["spec.etcd.settings[max-wals]"]));
+    warnings.add(finding.with_input_fields(&["spec.etcd.settings[max-wals]"]));
 }

@@ -66,7 +66,7 @@ fn check_namespace(
             .because("pods mount Secrets of their own namespace only")
             .fix(fix)
             .related_to(NAMESPACE)
-            .reads(&[NAMESPACE]),
+            .with_input_fields(&[NAMESPACE]),
     )
 }
 

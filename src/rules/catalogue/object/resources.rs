@@ -87,7 +87,11 @@ pub(super) fn resources(view: &View<'_>, _: &Settings, report: &mut Report) {
 
             let finding =
                 invalid(resource.field, &resource.text).explain(why.explain(resource.name));
-            report.add(finding.depends_on(fingerprint(&why)).reads(fields_read_for(resource.name)));
+            report.add(
+                finding
+                    .depends_on(fingerprint(&why))
+                    .with_input_fields(fields_read_for(resource.name)),
+            );
         });
 
         let claims = resources.field("claims");

@@ -171,10 +171,10 @@ fn check_spread(constraint: &JsonNode<'_, '_>, report: &mut Report) {
 }
 
 fn check_toleration(toleration: &JsonNode<'_, '_>, settings: &Settings, report: &mut Report) {
-    let key = toleration.given("key");
-    let operator = toleration.given("operator");
+    let key = toleration.non_empty_field("key");
+    let operator = toleration.non_empty_field("operator");
     let value = toleration.field("value");
-    let effect = toleration.given("effect");
+    let effect = toleration.non_empty_field("effect");
     let seconds = toleration.field("tolerationSeconds");
 
     if key.text().is_empty() && toleration.value.is_object() && operator.text() != "Exists" {
@@ -183,7 +183,7 @@ fn check_toleration(toleration: &JsonNode<'_, '_>, settings: &Settings, report: 
         report.add(
             draft
                 .fix("write a key, or that operator to tolerate every taint")
-                .reads(&["./operator"]),
+                .with_input_fields(&["./operator"]),
         );
     }
 
@@ -210,7 +210,7 @@ fn check_toleration(toleration: &JsonNode<'_, '_>, settings: &Settings, report: 
         report.add(
             draft
                 .fix(phrase!("write that, or {}", removal("remove the field")))
-                .reads(&["../effect"]),
+                .with_input_fields(&["../effect"]),
         );
     }
 }

@@ -88,7 +88,7 @@ fn check_issued(view: &View<'_>, tls: &IssuedTls<'_>, report: &mut Report) {
         let draft = invalid(CA_SECRET, name)
             .because("this Secret has another purpose, and must not hold the CAs' keys");
         let fix = phrase!("write another name, or {}", removal("remove the field"));
-        report.add(draft.fix(fix).reads(&[PEER_AUTO_TLS, CLIENT_AUTO_TLS]));
+        report.add(draft.fix(fix).with_input_fields(&[PEER_AUTO_TLS, CLIENT_AUTO_TLS]));
     }
 
     check_issuer(Port::Clients.issuer_field(), &tls.issuer_ref, report);
@@ -112,7 +112,7 @@ fn check_issued(view: &View<'_>, tls: &IssuedTls<'_>, report: &mut Report) {
         let draft = required(CA_SECRET).because("the existing cluster doesn't trust a new CA");
         let finding =
             draft.fix("name the CA Secret of its Etcd, or set peerUrlTls and clientUrlTls instead");
-        report.add(finding.reads(&[PEER_AUTO_TLS, CLIENT_AUTO_TLS]));
+        report.add(finding.with_input_fields(&[PEER_AUTO_TLS, CLIENT_AUTO_TLS]));
     }
 }
 

@@ -45,7 +45,9 @@ pub(super) fn selector_unmatched(view: &View<'_>, warnings: &mut WarningCollecto
         && affinity_terms.iter().any(|term| is_for_one_node(term) && selects_members(term))
     {
         let draft = warning(AFFINITY, "podAffinity puts all members on one node");
-        warnings.add(draft.fix("did you mean podAntiAffinity?").reads(SELECTOR_DEPENDENCIES));
+        warnings.add(
+            draft.fix("did you mean podAntiAffinity?").with_input_fields(SELECTOR_DEPENDENCIES),
+        );
     }
 
     let anti_affinity = &constraints.affinity.value()["podAntiAffinity"];
@@ -61,7 +63,7 @@ pub(super) fn selector_unmatched(view: &View<'_>, warnings: &mut WarningCollecto
         warnings.add(
             warning(field, problem)
                 .fix(phrase!("select {}: {}", PART_OF, bare(view.name())))
-                .reads(SELECTOR_DEPENDENCIES),
+                .with_input_fields(SELECTOR_DEPENDENCIES),
         );
     }
 }

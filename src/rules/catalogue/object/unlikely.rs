@@ -50,7 +50,7 @@ pub(super) fn unlikely_value(view: &View<'_>, warnings: &mut WarningCollector) {
             draft
                 .showing(replicas)
                 .fix(phrase!("write at most {}", MEMBERS_MAX))
-                .reads(&[BOOTSTRAP]),
+                .with_input_fields(&[BOOTSTRAP]),
         );
     }
 
@@ -138,8 +138,11 @@ fn check_settings(view: &View<'_>, warnings: &mut WarningCollector) {
         let problem = "no cipher suite fits the members' ECDSA certificates, so only clients with \
                        TLS 1.3 can connect";
         let draft = warning(format_args!("{SETTINGS}[{CIPHERS}]"), problem);
-        warnings
-            .add(draft.fix(phrase!("add {}", with_ecdsa)).reads(&["./**", "../tls-min-version"]));
+        warnings.add(
+            draft
+                .fix(phrase!("add {}", with_ecdsa))
+                .with_input_fields(&["./**", "../tls-min-version"]),
+        );
     }
 }
 
@@ -221,7 +224,7 @@ fn check_ports(view: &View<'_>, warnings: &mut WarningCollector) {
             warnings.add(
                 draft
                     .fix(phrase!("write {} or more", FIRST_UNPRIVILEGED_PORT))
-                    .reads(&["spec.runAsRoot"]),
+                    .with_input_fields(&["spec.runAsRoot"]),
             );
         }
     }

@@ -10,7 +10,12 @@ use crate::rules::input::{IMAGE, Settings, View};
 pub(super) fn users_(view: &View<'_>, _: &Settings, report: &mut Report) {
     for found in users::check_users(&users::read(&view.users())) {
         let finding = invalid(found.field, &found.value).explain(found.why);
-        report.add(finding.reads(&["./read", "./readWrite", "../read", "../readWrite"]));
+        report.add(finding.with_input_fields(&[
+            "./read",
+            "./readWrite",
+            "../read",
+            "../readWrite",
+        ]));
     }
 }
 

@@ -13,7 +13,7 @@ use crate::rules::input::{Change, View};
 
 pub(super) fn weak_security(view: &View<'_>, warnings: &mut WarningCollector) {
     let operator = warnings.operator;
-    let mut add = |finding: Finding| warnings.add(finding.reads(TLS_FIELDS));
+    let mut add = |finding: Finding| warnings.add(finding.with_input_fields(TLS_FIELDS));
     for port in Port::ALL {
         let tls = view.tls(port);
         if tls.source == Some(TlsSource::Automatic) {

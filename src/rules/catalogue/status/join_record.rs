@@ -98,7 +98,7 @@ pub(super) fn status_bootstrap_sticky(change: &Change<'_>, report: &mut Report) 
         return;
     };
     // Only a condition that was `True` must stay so.
-    if !change.old.is_complete() {
+    if !change.old.is_join_complete() {
         return;
     }
 

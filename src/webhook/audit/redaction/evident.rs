@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use crate::base::text::key_names::names_credential;
 use crate::base::util::credentials::{
-    FieldKind, REMOVED, is_mark, is_size, without_url_credentials,
+    FieldKind, REMOVED, is_removal_marker, is_size, without_url_credentials,
 };
 
 /// Length from which a text in Base64 can hold a manifest. A checksum in Base64 is shorter.
@@ -61,7 +61,7 @@ fn has_lost_credential_at<'v>(path: &mut Vec<&'v str>, value: &'v Value, filtere
 
 /// Whether a filtered value is nothing but `(removed)` or `(removed-old)`.
 fn is_wholly_removed(filtered: &Value) -> bool {
-    filtered.as_str().is_some_and(is_mark)
+    filtered.as_str().is_some_and(is_removal_marker)
 }
 
 fn is_url_list(path: &[&str]) -> bool {

@@ -1,8 +1,8 @@
 //! Removes from a record each value that isn't known to be harmless.
 //!
 //! Each field of an Etcd declares which values are harmless. [`values`] replaces the others by a
-//! *marker*, which [`is_mark`] recognizes: `(removed)` in the manifest, and `(removed-old)` in the
-//! stored object of an update.
+//! *marker*, which [`is_removal_marker`] recognizes: `(removed)` in the manifest, and
+//! `(removed-old)` in the stored object of an update.
 //!
 //! A value is *invalid* here if it was removed because it fails its field's check, like a Secret's
 //! name with spaces. Rules read such values, so their messages may quote parts of them.
@@ -25,7 +25,7 @@ use jsonptr::{Pointer, PointerBuf};
 
 use super::before::{Before, differences};
 use crate::base::text::{VALUE_MAX, escaped, is_plain, shortened};
-use crate::base::util::credentials::{REMOVED, REMOVED_OLD, is_mark};
+use crate::base::util::credentials::{REMOVED, REMOVED_OLD, is_removal_marker};
 use crate::base::util::tree::Tree;
 use crate::etcd::audited::{etcd_layout, filter_key};
 pub(crate) use fields::is_removed_within;
@@ -91,7 +91,7 @@ impl<'a> Redacted<'a> {
             all.extend(original.lines().map(|line| line.trim().to_owned()));
 
             // Rules and programs parse URLs and invalid values, and may quote single parts.
-            let is_partly_removed = !is_mark(recorded);
+            let is_partly_removed = !is_removal_marker(recorded);
             if is_partly_removed || self.removed.invalid.contains(original) {
                 let words = original.split(|character: char| !character.is_alphanumeric());
                 let words = words.filter(|word| word.len() >= WORD_BYTES_MIN);
@@ -111,7 +111,7 @@ impl<'a> Redacted<'a> {
     /// Whether objects that come from a record have lost an invalid value when that record was
     /// written. They then arrive here with a marker in a key, or in a field that has a check.
     pub(crate) fn lacks_invalid_value(&self) -> bool {
-        self.removed.invalid.iter().any(|value| is_mark(value))
+        self.removed.invalid.iter().any(|value| is_removal_marker(value))
     }
 
     fn has_invalid_word(&self, message: &str) -> bool {

@@ -4,14 +4,15 @@
 //! The filter walks the object together with its [`Layout`], which is the Etcd's schema. Each
 //! scalar field has a [`Content`] there, which says what may be recorded of it.
 //!
-//! An object may come from an audit record, and so already have markers. [`is_mark`] finds those.
+//! An object may come from an audit record, and so already have markers. [`is_removal_marker`]
+//! finds those.
 
 use std::borrow::Cow;
 use std::mem;
 
 use serde_json::Value;
 
-use crate::base::util::credentials::{REMOVED, is_mark};
+use crate::base::util::credentials::{REMOVED, is_removal_marker};
 use crate::base::util::tree::Tree;
 use crate::etcd::audited::{annotation_content, filter_key, is_plain_path};
 use crate::etcd::json::audit::{Content, Layout};
@@ -137,7 +138,7 @@ impl<'a> ValueFilter<'_, 'a> {
             Tree::Scalar(Value::Number(number)) if content.keeps_number(&*number) => {}
             Tree::Text(text) => {
                 let clean = content.filter(text, self.marker);
-                let is_removed_now_or_earlier = clean.is_some() || is_mark(text);
+                let is_removed_now_or_earlier = clean.is_some() || is_removal_marker(text);
                 if has_check && is_removed_now_or_earlier {
                     self.removed.invalid.push(text.clone());
                 }
@@ -164,7 +165,7 @@ impl<'a> ValueFilter<'_, 'a> {
                 }
                 return self.filter_keys(fields);
             }
-            Tree::Text(text) if !text.is_empty() && !is_mark(text) => mem::take(text),
+            Tree::Text(text) if !text.is_empty() && !is_removal_marker(text) => mem::take(text),
             Tree::Scalar(Value::Number(number)) => number.to_string().into(),
             Tree::Text(_) | Tree::Scalar(_) => return,
         };

@@ -372,7 +372,7 @@ impl Reader {
     }
 
     /// Warns if no record was selected.
-    pub(crate) fn warn_of_nothing(&self) {
+    pub(crate) fn warn_if_none_selected(&self) {
         if self.counts.selected == 0 {
             let why = notes::explain_missing_warnings(&self.selector.filter.warnings);
             warn(&(notes::describe_empty_selection(self.counts.read) + &why));

@@ -58,7 +58,7 @@ pub(super) fn prepare(
     }
     // If other voters are given up, their silence comes first, and `await_silence` waits for the
     // record.
-    if observed.record.is_none() && !kind.gives_up_others() {
+    if observed.cluster_record.is_none() && !kind.gives_up_others() {
         return Err(Next::Waits(BEING_RECORDED.to_owned()));
     }
     if let Some(result) = operation.results_of(OpStage::Prepare).next() {
@@ -134,7 +134,7 @@ fn stop_members(
 }
 
 fn wait_for(stall: Stall) -> Next {
-    Next::Stalled(stall.after("waits: "))
+    Next::Stalled(stall.with_preface("waits: "))
 }
 
 /// Checks that the chosen member hasn't lost its node or its disk. Waiting would never end, since a
@@ -161,7 +161,8 @@ fn check_preparer(inputs: &Inputs, operation: &Operation) -> Result<(), Operatio
 /// present data.
 pub(super) fn check_claims(observed: &Observed) -> Result<(), OperationError> {
     let Err(why) = observed.check_copies(LostCopies::Cluster) else { return Ok(()) };
-    let stall = Stall::from_risk(observed, &why).after("the cluster wasn't replaced, since ");
+    let stall =
+        Stall::from_risk(observed, &why).with_preface("the cluster wasn't replaced, since ");
     Err(OperationError::new(NOT_READY, stall))
 }
 
@@ -175,7 +176,7 @@ fn own_cluster(observed: &Observed) -> Result<ClusterId, OperationError> {
             SPLIT_WARNING,
         ));
     }
-    if observed.target.others.all > 0 {
+    if observed.target.others.voters > 0 {
         return Err(OperationError::shared(etcd, "its source, or other voters", SPLIT_WARNING));
     }
     recorded_cluster(observed)
@@ -201,7 +202,7 @@ fn abandoned_cluster(observed: &Observed) -> Result<ClusterId, OperationError> {
     }
 
     // If `spec.replicas` has to change first, `recorded_cluster` fails with that advice.
-    if observed.record.is_some() || advise_size(observed).is_some() {
+    if observed.cluster_record.is_some() || advise_size(observed).is_some() {
         return recorded_cluster(observed);
     }
     observed.unrecorded_shared_cluster().ok_or_else(|| {
@@ -219,7 +220,7 @@ fn await_silence(observed: &Observed, member: &str) -> Result<(), Next> {
         let others = observed.inputs.etcd.status.other_voters.join(", ");
         return Err(Next::Waits(format!("{member} checks that nothing answers from {others}")));
     }
-    if observed.record.is_none() {
+    if observed.cluster_record.is_none() {
         return Err(Next::Waits(BEING_RECORDED.to_owned()));
     }
     Ok(())
@@ -227,7 +228,7 @@ fn await_silence(observed: &Observed, member: &str) -> Result<(), Next> {
 
 fn recorded_cluster(observed: &Observed) -> Result<ClusterId, OperationError> {
     let etcd = &observed.inputs.etcd;
-    match &observed.record {
+    match &observed.cluster_record {
         Some(Ok(record)) => Ok(record.cluster),
         Some(Err(why)) => Err(OperationError::new(
             NOT_READY,
@@ -503,7 +504,7 @@ fn await_working_template(observed: &Observed) -> Option<Next> {
     }
     let pod = current().find(|pod| pod.trouble.is_some() && !observed.inputs.is_stranded(pod))?;
     let stall = Stall::from_member(observed, pod);
-    Some(wait_for(stall.after("no serving member stops while a new pod can't start: ")))
+    Some(wait_for(stall.with_preface("no serving member stops while a new pod can't start: ")))
 }
 
 /// Whether the members have had their time to answer.

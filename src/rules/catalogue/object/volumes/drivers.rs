@@ -116,14 +116,18 @@ fn check_demand(
     name: &'static str,
     demand: &FieldDemand,
 ) -> Option<Finding> {
-    let field = source.given(name);
+    let field = source.non_empty_field(name);
 
     match demand {
         Required => source.require(name),
         RequiredBy(other) if is_switched_on(source, other) => {
             // The finding depends on the values of these two booleans. Of `targetWWNs`, only the
             // presence counts.
-            Some(source.require(name)?.reads(&["../chapAuthDiscovery", "../chapAuthSession"]))
+            Some(
+                source
+                    .require(name)?
+                    .with_input_fields(&["../chapAuthDiscovery", "../chapAuthSession"]),
+            )
         }
         Or(other) if is_switched_on(source, name) == is_switched_on(source, other) => Some(
             source
@@ -136,20 +140,20 @@ fn check_demand(
         Text(is_valid, fix) => field.fails(is_valid).then(|| field.invalid().fix(*fix)),
         Byte => field.check_range(0..=255),
         Name => field.check_object_name(),
-        Reference => field.given("name").check_object_name(),
+        Reference => field.non_empty_field("name").check_object_name(),
         Relative => field.check_relative_path(),
     }
 }
 
 /// Whether a field of a source is set, and is neither `false` nor empty.
 fn is_switched_on(source: &JsonNode<'_, '_>, name: &'static str) -> bool {
-    let field = source.given(name);
+    let field = source.non_empty_field(name);
     field.is_set() && field.value != false && !field.is_empty_list()
 }
 
 fn check_azure_disk(disk: &JsonNode<'_, '_>) -> Option<Finding> {
     let start = if disk.value["kind"] == "Managed" { "/subscriptions/" } else { "https://" };
-    let uri = disk.given("diskURI");
+    let uri = disk.non_empty_field("diskURI");
     let has_wrong_start = uri.fails(|uri| uri.starts_with(start));
     if !has_wrong_start {
         return None;
@@ -158,6 +162,6 @@ fn check_azure_disk(disk: &JsonNode<'_, '_>) -> Option<Finding> {
     Some(
         uri.invalid()
             .fix(phrase!("write a URI that begins with {}, or another kind", start))
-            .reads(&["../kind"]),
+            .with_input_fields(&["../kind"]),
     )
 }

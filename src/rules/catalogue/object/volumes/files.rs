@@ -21,14 +21,14 @@ pub(super) fn check(volume: &JsonNode<'_, '_>, report: &mut Report) {
 }
 
 fn check_source(source: &JsonNode<'_, '_>, report: &mut Report) {
-    report.add(source.given("name").check_object_name());
-    report.add(source.given("secretName").check_object_name());
+    report.add(source.non_empty_field("name").check_object_name());
+    report.add(source.non_empty_field("secretName").check_object_name());
     report.add(check_mode(&source.field("defaultMode")));
     let is_downward = matches!(source.path, Path::Field(_, "downwardAPI"));
 
     for file in source.field("items").items().filter(|file| file.value.is_object()) {
-        report.add(file.given("key").check_data_key());
-        report.add(check_file_name(&file.given("path")));
+        report.add(file.non_empty_field("key").check_data_key());
+        report.add(check_file_name(&file.non_empty_field("path")));
         report.add(check_mode(&file.field("mode")));
         if is_downward {
             check_downward(&file, report);
@@ -89,20 +89,21 @@ fn check_projected(projected: &JsonNode<'_, '_>, report: &mut Report) {
             let files = source.field(kind);
             check_source(&files, report);
             for file in files.field("items").items() {
-                report.add(check_unique(&file.given("path"), &mut paths));
+                report.add(check_unique(&file.non_empty_field("path"), &mut paths));
             }
         }
 
         let token = source.field("serviceAccountToken");
         let bundle = source.field("clusterTrustBundle");
-        for path in [token.given("path"), bundle.given("path")] {
+        for path in [token.non_empty_field("path"), bundle.non_empty_field("path")] {
             report.add(check_file_name(&path));
             report.add(check_unique(&path, &mut paths));
         }
 
         report.add(token.field("expirationSeconds").check_range(600..=1 << 32));
         if bundle.value.is_object()
-            && bundle.given("name").is_set() == bundle.given("signerName").is_set()
+            && bundle.non_empty_field("name").is_set()
+                == bundle.non_empty_field("signerName").is_set()
         {
             report.add(
                 bundle

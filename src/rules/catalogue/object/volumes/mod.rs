@@ -49,10 +49,10 @@ pub(super) fn volumes(view: &View<'_>, settings: &Settings, report: &mut Report)
 }
 
 fn check_empty_dir(directory: &JsonNode<'_, '_>, report: &mut Report) {
-    let medium = directory.given("medium");
+    let medium = directory.non_empty_field("medium");
     if medium.fails(|medium| medium == "Memory" || medium.starts_with("HugePages")) {
         let fix = phrase!("write {}, or {}", value("Memory"), removal("remove the field"));
         report.add(medium.invalid().because("no node knows this medium").fix(fix));
     }
-    report.add(directory.given("sizeLimit").check_size(Quantity::units(0)));
+    report.add(directory.non_empty_field("sizeLimit").check_size(Quantity::units(0)));
 }

@@ -9,7 +9,7 @@ use crate::etcd::source_names::{alias, needs_alias};
 
 /// What a person has asked for, and what was seen on the way to the cluster.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Wish {
+pub(crate) struct ImportRequest {
     pub(crate) name: String,
     pub(crate) namespace: Option<String>,
     pub(crate) replicas: u32,
@@ -24,9 +24,10 @@ pub(crate) struct Wish {
 
 /// Returns the name of each member in the spec: the real name, if the rules accept that name, and
 /// otherwise an alias.
-pub(super) fn names_in_spec(survey: &Survey, wish: &Wish) -> Vec<String> {
-    let prefix = wish.patch.as_ref().and_then(|patch| at(patch, "spec.memberNamePrefix").as_str());
-    let own = MemberNames { prefix, name: &wish.name };
+pub(super) fn names_in_spec(survey: &Survey, request: &ImportRequest) -> Vec<String> {
+    let prefix =
+        request.patch.as_ref().and_then(|patch| at(patch, "spec.memberNamePrefix").as_str());
+    let own = MemberNames { prefix, name: &request.name };
 
     let mut names: Vec<String> = Vec::new();
     for member in &survey.members {

@@ -92,7 +92,7 @@ fn undoes_unrecorded_join(case: &Case<'_>) -> bool {
         .is_some_and(|status| status.bootstrap_with_existing_cluster.is_absent());
     let old = View::new(&change.old, "");
     let new = View::new(&change.new, "");
-    let undoes_join = || old.is_complete() && !new.is_complete();
+    let undoes_join = || old.is_join_complete() && !new.is_join_complete();
 
     // etcd-druid itself drops the condition, once the source is gone from the spec and the record.
     let drops_condition =
