@@ -146,8 +146,7 @@ pub(super) fn run(args: &Args) -> Result<(), CommandError> {
 }
 
 async fn check(args: &Args, shipped: Registration) -> Result<(), CommandError> {
-    // The name is empty, since the check is about no particular Etcd.
-    let remote = args.cluster.connect("").await?;
+    let remote = args.cluster.connect_without_etcd().await?;
     let mut checker =
         Checker::new(remote.cluster.client, remote.namespace, args.patch.clone(), shipped);
     let start = Instant::now();

@@ -44,6 +44,7 @@ use crate::lint::diagnostics::{Level, Report, Source, text};
 use crate::lint::discovery::files::STDIN;
 use crate::lint::objects::Objects;
 use crate::lint::{Filter, Lint};
+use crate::rules::Settings;
 
 /// The images in `manifests/standalone`.
 static ETCD_IMAGE: LazyLock<String> = LazyLock::new(default_image);
@@ -110,8 +111,7 @@ pub(super) fn run(args: &Args) -> Result<(), CommandError> {
     let sources: Vec<Source> =
         args.files.iter().map(|file| read(file)).collect::<Result<_, _>>()?;
     let mut policy = args.levels.policy(&args.controller.allowed)?;
-    // `Some` turns the rules for etcd-warden's controller on, as `lint --with-controller` does.
-    policy.rules.controller_user = Some(String::new());
+    policy.rules.controller_user = Some(Settings::UNNAMED_CONTROLLER);
     let mut lint = Lint::new(policy, Filter::default());
     lint.namespace.clone_from(&args.namespace);
 

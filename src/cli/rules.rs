@@ -122,12 +122,13 @@ fn parse_entries(text: &str) -> Result<Entries, String> {
         return Err("it is empty: give levels or a comment, or leave the flag out".to_owned());
     }
     Setting::parse_all(text).map(Entries).map_err(|error| match &error {
-        // `find` knows more ids than the levels do: those of `lint` alone, and ids in brackets.
         SettingError::UnknownId(id) => match find(id) {
             Err(unknown) => unknown.to_string(),
+            // Unlike the levels, `find` also knows the rules that only `lint` has.
             Ok(entry) if entry.id == id => {
                 format!("only lint finds {id}, so it has no level: use lint's --skip or --deny")
             }
+            // The id was copied from a message with its brackets, as in `[ports]`.
             Ok(entry) => format!("{error}: write {}", entry.id),
         },
         _ => error.to_string(),
@@ -173,8 +174,7 @@ impl RulesArgs {
     /// Returns the settings for the rules. `controller_user` is the user of the controller in this
     /// process, if one runs; `--controller-user` takes precedence.
     pub(super) fn settings(&self, controller_user: Option<String>) -> Settings {
-        // An empty name turns the rules for the controller on, without naming a user.
-        let unknown_user = self.with_controller.then(String::new);
+        let unknown_user = self.with_controller.then_some(Settings::UNNAMED_CONTROLLER);
         Settings {
             allowed_images: non_blank_items(self.allowed_images.clone()),
             deletion_protection: self.deletion_protection,

@@ -77,7 +77,7 @@ pub(super) fn run(args: Args) -> Result<(), CommandError> {
             |error: CallError| CommandError::Unreadable(RemoteError::from(error).to_string());
         let remote = args
             .cluster
-            .connect("")
+            .connect_without_etcd()
             .await
             .map_err(|error| CommandError::Unreadable(error.to_string()))?;
         let etcds =
@@ -97,9 +97,7 @@ pub(super) fn run(args: Args) -> Result<(), CommandError> {
         };
         let rules = Settings {
             allowed_images: non_blank_items(args.allowed_images),
-            // `Some` turns the rules for etcd-warden's controller on. The name can be empty, since
-            // a scan has no request whose user could match it.
-            controller_user: has_controller.then(String::new),
+            controller_user: has_controller.then_some(Settings::UNNAMED_CONTROLLER),
             ..Settings::default()
         };
 

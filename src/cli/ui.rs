@@ -120,8 +120,7 @@ impl Args {
         let cluster = if self.no_cluster {
             None
         } else {
-            // The name is empty, since the page is about no particular Etcd.
-            match self.cluster.connect("").await {
+            match self.cluster.connect_without_etcd().await {
                 Err(error) if has_other_content && !asks_for_cluster => {
                     warn(&format!("the page shows no Etcds: {error}"));
                     None

@@ -127,8 +127,12 @@ impl ClusterAccess {
         command
     }
 
-    /// Connects with the user's kubeconfig. `name` is the Etcd's, or empty for a command that is
-    /// about no particular Etcd.
+    /// Connects for a command that is about no particular Etcd. The result has an empty name.
+    pub(super) async fn connect_without_etcd(&self) -> Result<RemoteEtcd, CommandError> {
+        self.connect("").await
+    }
+
+    /// Connects with the user's kubeconfig. `name` is the Etcd's.
     pub(super) async fn connect(&self, name: &str) -> Result<RemoteEtcd, CommandError> {
         let cluster = Cluster::of_person(self.kubeconfig.as_deref(), self.context.as_deref()).await;
         let cluster = cluster.map_err(failed)?;

@@ -52,7 +52,7 @@ impl Conflicts {
     }
 
     /// Is called after a reconciliation's writes, so that the slowest controller keeps its streaks.
-    pub(super) fn forget_untried(&mut self, now: Timestamp) {
+    pub(super) fn forget_stale(&mut self, now: Timestamp) {
         self.0.retain(|streak| now.duration_since(streak.last_at) < FORGOTTEN_AFTER);
     }
 }
@@ -69,7 +69,7 @@ mod tests {
         for second in seconds {
             let now = Timestamp::from_second(*second).unwrap();
             failure = conflicts.note(&WRITE, "modified", now);
-            conflicts.forget_untried(now);
+            conflicts.forget_stale(now);
         }
         failure.is_some()
     }
@@ -93,6 +93,6 @@ mod tests {
 
         assert!(fails_after(|conflicts| conflicts.end(&Write::RemoveFinalizer)));
         assert!(!fails_after(|conflicts| conflicts.end(&WRITE)));
-        assert!(!fails_after(|conflicts| conflicts.forget_untried(Timestamp::constant(150, 0))));
+        assert!(!fails_after(|conflicts| conflicts.forget_stale(Timestamp::constant(150, 0))));
     }
 }

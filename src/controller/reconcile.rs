@@ -2,7 +2,8 @@
 //! supply an [`Environment`].
 //!
 //! Before an irreversible write, everything is read and decided again. The status is written first,
-//! then the status record, and then the other writes.
+//! then the *status record*, and then the other writes. The status record is a copy of the lasting
+//! part of the status, in an annotation of the members' ConfigMap, which restores a lost status.
 
 use std::time::Duration;
 
@@ -102,6 +103,7 @@ pub(crate) async fn reconcile<E: Environment>(
     let now = inputs.now;
     let mut outcome = environment.decide(memory.recall(inputs));
 
+    // A *trial* is a dry run of a pod, for each template that the decision has no result for.
     let mut trials = Vec::new();
     for Untried { template, pod } in std::mem::take(&mut outcome.untried) {
         trials.push((template, environment.try_pod(&pod).await));
@@ -135,7 +137,7 @@ pub(crate) async fn reconcile<E: Environment>(
     memory.waits.clone_from(&outcome.waits);
     let mut before = memory.clone();
     carry_out(environment, &outcome, memory, now).await?;
-    memory.conflicts.forget_untried(now);
+    memory.conflicts.forget_stale(now);
     // Leave the conflicts out of the comparison below: the status doesn't show them.
     before.conflicts.clone_from(&memory.conflicts);
 
@@ -144,19 +146,17 @@ pub(crate) async fn reconcile<E: Environment>(
         memory.secrets_error.is_none() && outcome.writes.iter().any(is_about_secrets);
 
     // A volume that can't grow causes no backoff. `outcome.again` has the delay for it.
-    let urgent = memory
-        .write_errors
-        .iter()
-        .filter(|error| !matches!(error.code, SyncErrorCode::GrowVolume(_)));
-    let urgent: Vec<&str> = urgent.map(|error| error.message.as_str()).collect();
+    let causes_backoff = |error: &&SyncError| !matches!(error.code, SyncErrorCode::GrowVolume(_));
+    let backoff_errors = memory.write_errors.iter().filter(causes_backoff);
+    let backoff_errors: Vec<&str> = backoff_errors.map(|error| error.message.as_str()).collect();
 
     // A new failure, and the end of a failure, are written into the status at once.
     Ok(if *memory != before || has_new_secrets {
         Again::After(Duration::ZERO)
-    } else if urgent.is_empty() {
+    } else if backoff_errors.is_empty() {
         Again::After(outcome.again)
     } else {
-        Again::WithBackoff(urgent.join("; "))
+        Again::WithBackoff(backoff_errors.join("; "))
     })
 }
 

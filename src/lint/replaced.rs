@@ -78,7 +78,8 @@ mod tests {
     #[test]
     fn controller_and_stored_field_get_no_warning() {
         let text = manifest(PEER_URLS);
-        let controller = Settings { controller_user: Some(String::new()), ..Settings::default() };
+        let controller =
+            Settings { controller_user: Some(Settings::UNNAMED_CONTROLLER), ..Settings::default() };
 
         assert_eq!(advice(controller, "", &text), [""; 0]);
         assert_eq!(advice(Settings::default(), &text, &text), [""; 0]);

@@ -15,7 +15,7 @@ use crate::base::text::placeholder;
 use crate::etcd::{BackupPlace, BackupPlaces, Etcd, Operator, crd};
 use crate::lint::diagnostics::Finding;
 use crate::lint::manifest::Part;
-use crate::rules::{self, Findings, NAMESPACE, View, bare_keys, overlapping_prefix};
+use crate::rules::{self, Findings, NAMESPACE, Settings, View, bare_keys, overlapping_prefix};
 use crate::webhook::admission::{Policy, find_mistyped_status, rewrite, validate_write};
 
 /// The user of a request, which a manifest doesn't name.
@@ -71,10 +71,10 @@ impl Lint {
         findings.extend(found.warnings().map(locate));
 
         // Without `--with-controller`, etcd-druid is assumed. Validate again to see which findings
-        // hold only then. Any `controller_user` selects etcd-warden's controller.
+        // hold only then.
         if self.policy.rules.operator() == Operator::Druid && !findings.is_empty() {
             let mut with_controller = self.policy.clone();
-            with_controller.rules.controller_user = Some(String::new());
+            with_controller.rules.controller_user = Some(Settings::UNNAMED_CONTROLLER);
             let mut for_controller = validate_with(&with_controller, part.value());
             for_controller.all.extend(check_metadata(part));
             advice::note_assumption(&mut findings, &found, &for_controller, advice::ONLY_FOR_DRUID);

@@ -180,8 +180,8 @@ fn rule_violations(manifest: &Value, namespace: &str) -> Vec<String> {
     let text = manifest.to_string();
     let Some(etcd) = Etcd::parse(&text) else { return Vec::new() };
 
-    // Any `controller_user` tells the rules that etcd-warden runs the Etcd, and not etcd-druid.
-    let settings = Settings { controller_user: Some(String::new()), ..Settings::default() };
+    let settings =
+        Settings { controller_user: Some(Settings::UNNAMED_CONTROLLER), ..Settings::default() };
     let view = View::new(&etcd, namespace);
     let verdict = rules::validate(&Request::Create(&view), &settings, "");
 

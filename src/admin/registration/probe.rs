@@ -240,7 +240,8 @@ mod tests {
     use crate::webhook::audit::Stage;
 
     fn answer(probe: Probe, stage: Stage, operator: Operator) -> Value {
-        let controller_user = (operator == Operator::Warden).then(String::new);
+        let controller_user =
+            (operator == Operator::Warden).then_some(Settings::UNNAMED_CONTROLLER);
         let allowed_images = vec!["registry.example/".to_owned()];
         let settings = Settings { allowed_images, controller_user, ..Settings::default() };
         let mut policy = Policy::new(settings, Audited::Rejections);

@@ -21,7 +21,7 @@ use super::built_in::BuiltIn;
 use super::details::Details;
 use super::names::API_SERVICES;
 use super::object::Object;
-use super::place::{ControlPlane, Reading, directory, name_custom};
+use super::place::{ControlPlane, Reading, name_custom, strip_object_name};
 use super::state::{Keys, Version, objects};
 
 /// The prefixes of the API servers.
@@ -226,8 +226,8 @@ impl Layout {
     /// Places a readable object whose directory isn't named after its kind. An aggregated API
     /// server names its directories freely, such as `useridentities` for the kind Identity.
     fn place_irregular(&self, key: &str, object: &mut Object) {
-        let has_unknown_directory =
-            object.resource.is_empty() && directory(key, &object.namespace, &object.name).is_some();
+        let has_unknown_directory = object.resource.is_empty()
+            && strip_object_name(key, &object.namespace, &object.name).is_some();
         if has_unknown_directory
             && let Some(reading) = self.read(key)
             && self.aggregated.contains_key(reading.prefix)

@@ -6,7 +6,7 @@ use super::details::Details;
 use super::encoding::{Field, ValueNode};
 use super::encryption::Encryption;
 use super::names::{DEFINITIONS, METADATA, OWNERS};
-use super::place::{ControlPlane, directory, locate};
+use super::place::{ControlPlane, locate, strip_object_name};
 
 /// A Kubernetes object in etcd.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -91,7 +91,7 @@ impl Object {
         let api = type_meta.text((1, "apiVersion"));
         let (group, version) = api.split_once('/').unwrap_or(("", &api));
         let namespace = metadata.text((3, "namespace"));
-        let (plane, resource) = directory(key, &namespace, &name)
+        let (plane, resource) = strip_object_name(key, &namespace, &name)
             .and_then(|directory| locate(directory, group, &kind))
             .unzip();
         let resource =

@@ -90,7 +90,7 @@ fn without_end<'k>(path: &'k str, segments: &str) -> Option<&'k str> {
 }
 
 /// Strips `[NAMESPACE/]NAME` from a key. Returns `None` if the key has another end.
-pub(super) fn directory<'k>(key: &'k str, namespace: &str, name: &str) -> Option<&'k str> {
+pub(super) fn strip_object_name<'k>(key: &'k str, namespace: &str, name: &str) -> Option<&'k str> {
     let rest = without_end(key, name)?;
     if namespace.is_empty() { Some(rest) } else { without_end(rest, namespace) }
 }

@@ -1,4 +1,7 @@
 //! Undoes a mistake: reads the running cluster, plans, and then writes the plan.
+//!
+//! `from` is the moment before the mistake, and `to` the moment after it. Without `to`, the mistake
+//! lasts up to the running cluster's present state.
 
 use std::path::Path;
 
@@ -54,7 +57,13 @@ impl Undo<'_> {
     /// values.
     async fn read_history(&self, trail: &mut Trail, until: i64) -> Result<(), KeysError> {
         let watch_start = until - WATCHED_REVISIONS_MAX;
-        if self.options.values != RestoredValues::Earlier
+        let values = self.options.values;
+        let wants_last_values =
+            matches!(values, RestoredValues::Last | RestoredValues::LastOrEarlier);
+        let accepts_earlier_values =
+            matches!(values, RestoredValues::Earlier | RestoredValues::LastOrEarlier);
+
+        if wants_last_values
             && trail.end.revision < watch_start
             && !self.running.endpoint.is_compacted(watch_start).await
         {
@@ -64,8 +73,8 @@ impl Undo<'_> {
 
         trail.skip_to(watch_start);
         match self.running.watch(trail, self.reader, until).await {
-            // The options accept the values of the earlier moment, so the history may have a gap.
-            Err(KeysError::NoWatch(_)) if self.options.values != RestoredValues::Last => {
+            // The history may have a gap: a key that was deleted in it gets its value at `from`.
+            Err(KeysError::NoWatch(_)) if accepts_earlier_values => {
                 trail.skip_to(until);
                 Ok(())
             }

@@ -43,14 +43,15 @@ pub(crate) struct Grouping {
     pub(crate) by_kind: bool,
     pub(crate) by_namespace: bool,
     pub(crate) by_plane: bool,
-    /// Number of segments after the prefix, for keys that are not grouped by kind, namespace or
-    /// control plane.
+    /// Number of segments after the selected prefix, for keys that are not grouped by kind,
+    /// namespace or control plane.
     pub(crate) depth: usize,
 }
 
-/// A group of keys, which either share a prefix or are Kubernetes objects.
+/// A group of keys, which either share their first segments or are Kubernetes objects.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct Group<'t> {
+    /// The shared segments: the selected prefix, and up to [`Grouping::depth`] more.
     pub(crate) prefix: Option<&'t [u8]>,
     pub(crate) plane: Option<&'t ControlPlane>,
     pub(crate) kind: Option<&'t str>,
@@ -58,10 +59,11 @@ pub(crate) struct Group<'t> {
     pub(crate) namespace: Option<&'t str>,
 }
 
-/// The usage of each key with a prefix.
+/// The usage of each selected key.
 #[derive(Debug)]
 pub(crate) struct Tally {
-    prefix: Vec<u8>,
+    /// Only keys that begin with this are counted.
+    selected_prefix: Vec<u8>,
     keys: HashMap<Box<[u8]>, Usage, RandomState>,
     /// One sample for each directory, or `None` if it has no Kubernetes objects. All objects in a
     /// directory have the same kind and namespace.
@@ -78,17 +80,21 @@ struct Sample {
 impl Tally {
     pub(crate) fn read(
         database: &(impl Changes + ?Sized),
-        prefix: &[u8],
+        selected_prefix: &[u8],
     ) -> Result<(Self, Revisions), KeysError> {
-        let mut tally =
-            Self { prefix: prefix.to_vec(), keys: HashMap::default(), objects: HashMap::default() };
+        let mut tally = Self {
+            selected_prefix: selected_prefix.to_vec(),
+            keys: HashMap::default(),
+            objects: HashMap::default(),
+        };
         let revisions = database.visit(0, |change| {
             let pair = change.decode()?;
-            let is_selected = pair.key.starts_with(prefix);
+            let is_selected = pair.key.starts_with(selected_prefix);
             if is_selected {
                 tally.add(pair, change.is_deletion);
             }
-            // Some keys outside of the prefix are needed to learn the API servers' prefixes.
+            // Some unselected keys are sampled too. They show where each API server keeps its
+            // keys, such as below `/registry`.
             if !change.is_deletion && (is_selected || shows_prefix(pair.key)) {
                 tally.sample(pair);
             }
@@ -121,7 +127,7 @@ impl Tally {
             // An object whose key doesn't end with its name says nothing about its neighbours.
             let object = Object::read(key, value).filter(|object| {
                 str::from_utf8(key).is_ok_and(|key| {
-                    place::directory(key, &object.namespace, &object.name).is_some()
+                    place::strip_object_name(key, &object.namespace, &object.name).is_some()
                 })
             });
             let sample = object.map(|object| Box::new(Sample { key: key.to_vec(), object }));
@@ -146,7 +152,7 @@ impl Tally {
     }
 
     pub(crate) fn add_write(&mut self, key: &[u8]) {
-        if key.starts_with(&self.prefix) {
+        if key.starts_with(&self.selected_prefix) {
             self.keys.entry(key.into()).or_default().writes += 1;
         }
     }
@@ -167,9 +173,9 @@ impl Tally {
                     }
                 }
                 _ => {
-                    // A slash right after the prefix ends no segment.
-                    let mut slashes =
-                        memchr::memchr_iter(b'/', key).filter(|at| *at > self.prefix.len());
+                    // A slash right after the selected prefix ends no segment.
+                    let mut slashes = memchr::memchr_iter(b'/', key)
+                        .filter(|at| *at > self.selected_prefix.len());
                     let end = slashes
                         .nth(grouping.depth.saturating_sub(1))
                         .map_or(key.len(), |at| at + 1);
@@ -187,6 +193,7 @@ impl Tally {
     }
 }
 
+/// Returns a key up to its last slash.
 fn directory(key: &[u8]) -> &[u8] {
     memchr::memrchr(b'/', key).and_then(|at| key.get(..at)).unwrap_or_default()
 }

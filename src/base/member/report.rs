@@ -352,7 +352,8 @@ pub enum WaitReason {
     #[serde(rename = "Configuration")]
     #[strum(serialize = "Configuration")]
     Configuration,
-    /// The Etcd is being deleted. This pod has no member yet, and doesn't join any more.
+    /// The Etcd is being deleted, or scaled in below this pod. The pod has no member yet, and
+    /// doesn't join any more.
     #[serde(rename = "Terminating", alias = "Ending")]
     #[strum(serialize = "Terminating")]
     Terminating,

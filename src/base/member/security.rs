@@ -19,7 +19,8 @@ pub(crate) const TOKEN_DIRECTORY: &str = "/var/etcd/token";
 /// Name of the signing key in that Secret.
 pub(crate) const TOKEN_KEY: &str = "key";
 
-/// Where a password is. An agent reads the password from the API server, and never stores a copy.
+/// A key of a Secret: usually with a password, but also with a certificate or a private key. An
+/// agent reads a password from the API server, and never stores a copy.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PasswordRef {
     /// Name of the Secret.

@@ -204,9 +204,7 @@ fn build_linter(args: &Args) -> Result<Lint, CommandError> {
 
     let settings = Settings {
         allowed_images: non_blank_items(args.allowed_images.clone()),
-        // `Some` turns the rules for etcd-warden's controller on. The name can be empty, since no
-        // user sends a manifest.
-        controller_user: args.with_controller.then(String::new),
+        controller_user: args.with_controller.then_some(Settings::UNNAMED_CONTROLLER),
         ..Settings::default()
     };
 

@@ -17,8 +17,9 @@ fn too_late(title: &str, why: &dyn std::fmt::Display) -> CommandError {
 
 /// Checks that a cancellation can still succeed.
 fn check_in_time(operation: &Operation, wait: &WaitArgs) -> Result<(), String> {
-    // A member's removal that has begun may yet have no effect, and the controller then cancels
-    // after all. With `--no-wait`, the command can't learn that, and counts it as too late.
+    // The controller has asked for a member's removal, but perhaps no agent carries it out. The
+    // controller then still accepts the cancellation. With `--no-wait`, the command can't wait to
+    // see which happens, and reports that it is too late.
     if is_commit_uncertain(operation) && !wait.no_wait {
         return Ok(());
     }

@@ -127,23 +127,25 @@ impl Reconciler {
         self.with_memory(&name, |_, stored| *stored = memory);
         match again {
             Again::WithBackoff(why) => Err(ReconcileError::Writes(why)),
-            Again::After(time) if !session.has_removed_finalizer => {
+            Again::After(delay) if !session.has_removed_finalizer => {
                 self.health.metrics.reconciles.inc();
                 // An immediate requeue can follow a new write error, so it keeps the backoff.
-                let is_immediate = time.is_zero();
+                let is_immediate = delay.is_zero();
                 if !is_immediate {
                     self.with_memory(&name, |backoff, _| backoff.succeeded());
                 }
-                if lookups.must_poll(&name) {
-                    return Ok(Action::requeue(time.min(POLL_INTERVAL)));
-                }
 
-                if is_immediate {
-                    return Ok(Action::requeue(time));
-                }
-                let Some(rest) = session.rest else { return Ok(Action::requeue(time)) };
-                self.watches.rests.rest(&name, began.checked_add(rest).unwrap_or(began));
-                Ok(Action::requeue(time.min(rest)))
+                let delay = if lookups.must_poll(&name) {
+                    // No watch reports changes of the Etcd's Secrets, so the Etcd can't rest.
+                    delay.min(POLL_INTERVAL)
+                } else if !is_immediate && let Some(rest_duration) = session.rest {
+                    let rests_until = began.checked_add(rest_duration).unwrap_or(began);
+                    self.watches.rests.rest(&name, rests_until);
+                    delay.min(rest_duration)
+                } else {
+                    delay
+                };
+                Ok(Action::requeue(delay))
             }
             Again::After(_) | Again::Never => {
                 self.forget(&name);

@@ -34,9 +34,10 @@ pub(super) fn check_replaceable(observed: &Observed) -> Result<(), Progress> {
         )));
     }
 
-    // A pod on a lost node never terminates. The gate counts the pod's member as absent.
-    let will_end = |pod: &&Pod| inputs.lost_node(pod).is_none() || !Safeguard::SkipLostPods.is_on();
-    if let Some(pod) = inputs.pods.iter().filter(will_end).find(|pod| pod.is_terminating) {
+    // Don't wait for a pod on a lost node, which never terminates. The gate counts the pod's member
+    // as absent.
+    let is_skipped = |pod: &Pod| inputs.lost_node(pod).is_some() && Safeguard::SkipLostPods.is_on();
+    if let Some(pod) = inputs.pods.iter().find(|pod| !is_skipped(pod) && pod.is_terminating) {
         return Err(Progress::Waits(format!("{} is being replaced", pod.name)));
     }
     Ok(())
@@ -65,7 +66,7 @@ pub(super) fn next_pod<'a>(observed: &Observed, pods: &[&'a Pod]) -> Result<&'a 
     if let Some(why) = awaited_snapshot(observed) {
         return Err(Progress::Waits(why));
     }
-    if let Some(stall) = explain_skipped_minor(observed) {
+    if let Some(stall) = explain_unsupported_version(observed) {
         return Err(stall.into());
     }
     if let Some(hazard) = &observed.security.hazard {
@@ -149,10 +150,11 @@ pub(super) fn can_restart_at_no_cost(observed: &Observed, pod: &Pod) -> bool {
         return true;
     }
 
-    // A pod without etcd doesn't count if its successor might not work either.
+    // A pod without etcd loses no vote by a restart. But it is kept if the new pod might fail too,
+    // because of a mistake in the spec or an unsupported version.
     let is_down_by_itself = pod.runs_no_etcd()
         && !may_spec_be_wrong(&observed.inputs)
-        && explain_skipped_minor(observed).is_none();
+        && explain_unsupported_version(observed).is_none();
     is_down_by_itself || may_restore_quorum(observed, pod)
 }
 
@@ -173,25 +175,28 @@ fn may_restore_quorum(observed: &Observed, pod: &Pod) -> bool {
         return false;
     }
 
-    let mut current = observed
-        .inputs
-        .pods
-        .iter()
-        .filter(|other| other.outdated_object.is_none() && !observed.inputs.is_broken(other));
-    if !current.all(|other| is_waiting(other) && !other.runs_no_etcd()) {
+    // The template looks right if etcd runs in each pod that has it, and the agent only waits. A
+    // pod with a broken node or volume says nothing about the template.
+    let inputs = &observed.inputs;
+    let runs_etcd_and_waits = |other: &Pod| is_waiting(other) && !other.runs_no_etcd();
+    let updated = inputs.pods.iter().filter(|other| other.outdated_object.is_none());
+    let template_works = updated.filter(|other| !inputs.is_broken(other)).all(runs_etcd_and_waits);
+    if !template_works {
         return false;
     }
 
     let minor = observed.inputs.present_image().and_then(Minor::of_image);
     let keeps_minor = minor.is_none() || minor == pod.minor();
     let image_fits =
-        keeps_minor || (pod.runs_no_etcd() && explain_skipped_minor(observed).is_none());
+        keeps_minor || (pod.runs_no_etcd() && explain_unsupported_version(observed).is_none());
     image_fits && Safeguard::RepairWithoutQuorum.is_on()
 }
 
 /// Whether a pod isn't ready, and may restart if all other members are healthy.
 pub(super) fn needs_repair(observed: &Observed, pod: &Pod) -> bool {
-    !pod.is_ready && pod.role() != Some(Role::Learner) && explain_skipped_minor(observed).is_none()
+    !pod.is_ready
+        && pod.role() != Some(Role::Learner)
+        && explain_unsupported_version(observed).is_none()
 }
 
 /// Whether a pod has no member. A pod that holds a bootstrap permit is about to have a member.
@@ -203,9 +208,9 @@ fn has_no_member(observed: &Observed, pod: &Pod) -> bool {
         && !observed.inputs.is_listed_in_status(pod)
 }
 
-/// Names a voter whose etcd is more than one minor version away from the image of the next pods.
-/// etcd doesn't support such a step.
-fn explain_skipped_minor(observed: &Observed) -> Option<Stall> {
+/// Names a member that can't go to the image of the next pods: the image skips a minor version, or
+/// is a downgrade that the spec doesn't allow or etcd doesn't support.
+fn explain_unsupported_version(observed: &Observed) -> Option<Stall> {
     let image = observed.target.image.as_deref().or_else(|| observed.wanted_image())?;
     let wanted = Minor::of_image(image)?;
     let cluster = cluster_version(observed);

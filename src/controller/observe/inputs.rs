@@ -52,7 +52,8 @@ pub(crate) struct Inputs {
     /// Whether the namespace is being deleted. Looked up for a deletion, and before an irreversible
     /// write.
     pub(crate) is_namespace_terminating: bool,
-    /// Whether the CRD is being deleted without a confirmation. Looked up for a deletion.
+    /// Whether the Etcds' CRD is being deleted, and lacks the annotation `ALLOW_DELETION` by which
+    /// a person confirms that. Looked up only while the Etcd is being deleted.
     pub(crate) is_crd_terminating: bool,
     /// The `EtcdOpsTasks` about the Etcd. `None` if their CRD isn't installed.
     pub(crate) tasks: Option<Vec<OpsTask>>,
@@ -80,7 +81,8 @@ pub(crate) struct Inputs {
     pub(crate) upgrade_waits: Option<String>,
     /// The namespace's `ResourceQuotas`. Read for autoscaling, and before an irreversible write.
     pub(crate) quotas: Vec<ResourceQuota>,
-    /// The pod templates that were tried, each with its result.
+    /// The results of this reconciliation's dry runs of pods, each with the pod's template. They
+    /// show whether a pod could be created and started.
     pub(crate) trials: Vec<(Value, Trial)>,
     /// The pods and PVCs of any manager, if the Etcd is or was etcd-druid's.
     pub(crate) inventory: Option<Inventory>,

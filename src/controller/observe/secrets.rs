@@ -84,6 +84,9 @@ pub(crate) fn secret_names(etcd: &Etcd, present: Option<&Protection>) -> BTreeSe
     let desired = etcd.desired();
     let wanted = Protection::wanted(etcd);
     let mut names = BTreeSet::new();
+
+    // What the pods have, and what they are to get: the certificates of both ports and, with
+    // authentication, root's password, the key that signs tokens, and the bindings.
     for protection in present.into_iter().chain([&wanted]) {
         for side in Port::ALL.iter().filter_map(|port| protection.side(*port).secrets()) {
             names.extend([&side.ca, &side.server].into_iter().chain(&side.client).cloned());
@@ -97,6 +100,7 @@ pub(crate) fn secret_names(etcd: &Etcd, present: Option<&Protection>) -> BTreeSe
         }
     }
 
+    // The controller's CAs, and the default binding.
     if Port::ALL.iter().any(|port| desired.uses_controller_ca(*port)) {
         names.insert(desired.ca_secret());
     }
@@ -104,6 +108,7 @@ pub(crate) fn secret_names(etcd: &Etcd, present: Option<&Protection>) -> BTreeSe
         names.insert(OwnSecret::Binding.name(&etcd.name));
     }
 
+    // The bundle with the former and the new CA, whenever the client port's CA may change.
     let changes_certificates =
         present.is_some_and(|present| present.clients.certificates != wanted.clients.certificates);
     let uses_cert_manager =
@@ -112,6 +117,7 @@ pub(crate) fn secret_names(etcd: &Etcd, present: Option<&Protection>) -> BTreeSe
         names.insert(client_ca_bundle(etcd).secret);
     }
 
+    // The client certificate that applications get for the JSON gateway.
     if etcd.spec.etcd.enable_grpc_gateway
         && let Some((issuer, _)) = desired.issuer(Port::Clients)
     {
@@ -210,6 +216,7 @@ impl<'a> Secrets<'a> {
             });
         }
 
+        // Without a Secret for clients, the server's certificate is the client certificate too.
         let client = names.client.as_ref().unwrap_or(&names.server);
         self.key_material(client, names)?
             .check_client(now)
@@ -250,7 +257,7 @@ impl<'a> Secrets<'a> {
     }
 
     /// Checks that members with the Secrets `one` and members with the Secrets `other` accept each
-    /// other.
+    /// other. A peer that connects presents its server certificate as its client certificate.
     pub(crate) fn check_mutual(
         self,
         one: &SecretNames,
@@ -277,6 +284,7 @@ impl<'a> Secrets<'a> {
             fingerprints(&all).partition(|(hash, _)| loaded.contains(hash));
         let known = known.into_iter().map(|(_, text)| text).collect::<Vec<_>>().join("\n");
         let as_loaded = KeyMaterial { authorities: known.as_bytes(), ..material };
+        // Only `Untrusted` counts, so `check_client` serves as a check of the chain.
         !new.is_empty()
             && as_loaded.check_client(self.inputs.now) == Err(CertificateFinding::Untrusted)
     }
@@ -338,7 +346,8 @@ impl<'a> Secrets<'a> {
     }
 }
 
-/// Returns the Secret's keys for a CA: certificate, private key, links, and former CAs.
+/// Returns the Secret's keys for a CA: its certificate, its private key, the certificates by which
+/// each former CA has cross-signed the next, and the former CAs that are still trusted.
 pub(crate) fn authority_keys(port: Port) -> [String; 4] {
     [".crt", ".key", "-links.crt", "-former.crt"].map(|end| format!("{}{end}", port.name()))
 }

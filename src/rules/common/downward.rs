@@ -4,7 +4,7 @@ use crate::base::text::phrase::{choice, phrase, string, value};
 use crate::etcd::checks::Quantity;
 use crate::etcd::desired::{BACKUP_CONTAINER, CONTAINER};
 use crate::etcd::is_qualified_name;
-use crate::rules::finding::{Finding, Report};
+use crate::rules::finding::{Finding, Report, invalid_number};
 use crate::rules::input::node::JsonNode;
 use crate::rules::input::sizes::{HUGE_PAGES, STANDARD_RESOURCES};
 
@@ -78,9 +78,10 @@ fn check_divisor(divisor: &JsonNode<'_, '_>, is_cpu: bool) -> Option<Finding> {
         return divisor.check_word(divisors);
     }
 
-    // Any integer that gets here is invalid, since 1 was accepted above. The `?` returns for an
-    // absent divisor, and for a wrong type, which `check_shape` reports.
-    let draft = divisor.outside(&(1..=1))?.because("is no unit");
+    // An absent divisor is valid, and `check_shape` reports a wrong type.
+    let integer = divisor.value.as_i64()?;
+    // The valid integers have returned above.
+    let draft = invalid_number(divisor.path, integer).because("is no unit");
     Some(draft.fix(phrase!(
         "write one such as {} or {}",
         string("1"),

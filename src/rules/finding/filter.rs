@@ -4,8 +4,6 @@
 //! [`Content`], such as a URL, which decides what stays of the field's own value. A quote in the
 //! problem or the fix may be derived from that value. So it stays only if nothing was removed from
 //! the value, and if the quote is a part of the value or harmless in any field.
-//!
-//! A filter of a quote returns the text that replaces it, or `None` to keep it.
 
 use super::message::{MESSAGE_MAX, printable};
 use super::{Finding, Findings};
@@ -13,6 +11,9 @@ use crate::base::text::phrase::Quote;
 use crate::base::util::credentials::{REMOVED, is_size};
 use crate::etcd::audited::{content_at, filter_anywhere, filter_key, filter_path, is_plain_path};
 use crate::etcd::json::audit::content::{Content, OBJECT_NAME};
+
+/// The result of a filter that keeps a quote as it is. Any other result replaces the quote.
+const KEEP: Option<String> = None;
 
 /// Returns a field path as messages show it. If a map's key in the path may be a credential, and so
 /// was filtered, also returns the original path.
@@ -50,33 +51,38 @@ impl Finding {
         let hides_value = self.hides_value;
         // A shortened quote has `…` in the place of its middle.
         let is_part_of_value = |text: &str| text.split('…').all(|piece| shown.contains(piece));
-        let filter = |quote: Quote<'_>| match quote.text {
-            Some(text) if !hides_value && is_part_of_value(text) => None,
+        let replacement = |quote: Quote<'_>| match quote.text {
+            Some(text) if !hides_value && is_part_of_value(text) => KEEP,
             Some(text) if !hides_value => filter_anywhere(text.trim_matches('"')),
             _ => Some(REMOVED.to_owned()),
         };
-        self.problem.replace_quotes(|quote| filter(quote).map(|clean| quote.show(&clean)));
-        self.fix.replace_quotes(|quote| filter(quote).map(|_| describe_neutrally(quote)));
+        self.problem.replace_quotes(|quote| replacement(quote).map(|clean| quote.show(&clean)));
+        self.fix.replace_quotes(|quote| replacement(quote).map(|_| describe_neutrally(quote)));
     }
 }
 
-/// Filters a field's own value. `content` is `None` if the field is an object. If the message adds
-/// no quotation marks, `text` may be JSON: a number, or a string with quotation marks of its own.
+/// Returns the replacement for a field's own value, or [`KEEP`]. `content` is `None` if the field
+/// is an object. If the message adds no quotation marks, `text` may be JSON: a number, or a string
+/// with quotation marks of its own.
 fn filter_value(content: Option<Content>, text: &str, quote: Quote<'_>) -> Option<String> {
     if ["true", "false", "null"].contains(&text) || is_size(text) {
-        return None;
+        return KEEP;
     }
 
-    // A finding about a whole object shows the name of that object.
-    let content =
-        content.unwrap_or(if quote.has_quotation_marks { OBJECT_NAME } else { Content::Unknown });
+    // A finding about a whole object shows the object's name in place of a value. Messages put a
+    // name in quotation marks, so a quote without them is something unknown.
+    let content = match content {
+        Some(content) => content,
+        None if quote.has_quotation_marks => OBJECT_NAME,
+        None => Content::Unknown,
+    };
     if !quote.has_quotation_marks {
         if let Some(string) = text.strip_prefix('"').and_then(|rest| rest.strip_suffix('"')) {
             let clean = content.filter(string, REMOVED)?;
             return Some(quote.show(&format!("\"{clean}\"")));
         }
         if text.parse::<f64>().is_ok() {
-            return (!content.keeps_number(&text)).then(|| REMOVED.to_owned());
+            return if content.keeps_number(&text) { KEEP } else { Some(REMOVED.to_owned()) };
         }
     }
     content.filter(text, REMOVED).map(|clean| quote.show(&clean))

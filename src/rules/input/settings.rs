@@ -17,6 +17,10 @@ pub struct Settings {
 }
 
 impl Settings {
+    /// A `controller_user` that turns the rules for etcd-warden's controller on, without naming a
+    /// user.
+    pub(crate) const UNNAMED_CONTROLLER: String = String::new();
+
     /// Returns the program that runs the clusters. Without etcd-warden's controller, etcd-druid is
     /// assumed.
     pub(crate) const fn operator(&self) -> Operator {

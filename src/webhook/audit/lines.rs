@@ -5,19 +5,33 @@ use std::io;
 /// What lines are appended to: a file, standard output, or a failing disk in tests.
 pub(crate) trait Medium: Send {
     /// Prepares for a batch of `bytes`: rotates the medium, or re-opens a file that was moved
-    /// away. Returns whether the medium was rotated.
-    fn prepare(&mut self, bytes: usize) -> io::Result<bool>;
+    /// away.
+    fn prepare(&mut self, bytes: usize) -> io::Result<Preparation>;
 
     /// Appends the beginning of `bytes` with one system call. Returns the number of appended bytes.
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize>;
 
-    /// Removes the last `bytes` again. Returns `false` if the medium can't do that, for example a
-    /// pipe.
-    fn take_back(&mut self, bytes: usize) -> io::Result<bool>;
+    /// Removes the last `bytes` again.
+    fn take_back(&mut self, bytes: usize) -> io::Result<Truncation>;
+}
+
+/// What [`Medium::prepare`] has done.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Preparation {
+    Rotated,
+    NotRotated,
+}
+
+/// The result of [`Medium::take_back`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Truncation {
+    Done,
+    /// The medium can't remove what was written, for example a pipe.
+    Unsupported,
 }
 
 impl Medium for Box<dyn Medium> {
-    fn prepare(&mut self, bytes: usize) -> io::Result<bool> {
+    fn prepare(&mut self, bytes: usize) -> io::Result<Preparation> {
         (**self).prepare(bytes)
     }
 
@@ -25,7 +39,7 @@ impl Medium for Box<dyn Medium> {
         (**self).write(bytes)
     }
 
-    fn take_back(&mut self, bytes: usize) -> io::Result<bool> {
+    fn take_back(&mut self, bytes: usize) -> io::Result<Truncation> {
         (**self).take_back(bytes)
     }
 }
@@ -68,7 +82,7 @@ impl<M: Medium> LineAppender<M> {
         let batch = lines.concat();
         let rotated = match self.repair_torn_line().and_then(|()| self.medium.prepare(batch.len()))
         {
-            Ok(rotated) => rotated,
+            Ok(preparation) => preparation == Preparation::Rotated,
             Err(error) => return Appended { whole: 0, rotated: false, result: Err(error) },
         };
 
@@ -101,7 +115,7 @@ impl<M: Medium> LineAppender<M> {
     fn repair_torn_line(&mut self) -> io::Result<()> {
         match self.torn {
             TornTail::Nothing => {}
-            TornTail::Bytes(bytes) if self.medium.take_back(bytes)? => {
+            TornTail::Bytes(bytes) if self.medium.take_back(bytes)? == Truncation::Done => {
                 self.torn = TornTail::Nothing;
             }
             TornTail::Bytes(_) => self.torn = TornTail::Line,
@@ -142,8 +156,8 @@ mod tests {
     }
 
     impl Medium for Small {
-        fn prepare(&mut self, _: usize) -> io::Result<bool> {
-            Ok(false)
+        fn prepare(&mut self, _: usize) -> io::Result<Preparation> {
+            Ok(Preparation::NotRotated)
         }
 
         fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
@@ -155,11 +169,11 @@ mod tests {
             Ok(fits)
         }
 
-        fn take_back(&mut self, bytes: usize) -> io::Result<bool> {
+        fn take_back(&mut self, bytes: usize) -> io::Result<Truncation> {
             if !self.pipe {
                 self.held.truncate(self.held.len() - bytes);
             }
-            Ok(!self.pipe)
+            Ok(if self.pipe { Truncation::Unsupported } else { Truncation::Done })
         }
     }
 

@@ -125,6 +125,7 @@ mod tests {
     use std::sync::{Mutex, mpsc};
 
     use super::*;
+    use crate::webhook::audit::lines::{Preparation, Truncation};
 
     const SOON: Duration = Duration::from_secs(90);
     const BOUNDS: Bounds = Bounds { queue_bytes: 64, waiters: 2 };
@@ -142,8 +143,8 @@ mod tests {
     }
 
     impl Medium for Arc<Disk> {
-        fn prepare(&mut self, _: usize) -> io::Result<bool> {
-            Ok(false)
+        fn prepare(&mut self, _: usize) -> io::Result<Preparation> {
+            Ok(Preparation::NotRotated)
         }
 
         fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
@@ -154,8 +155,8 @@ mod tests {
             Ok(bytes.len())
         }
 
-        fn take_back(&mut self, _: usize) -> io::Result<bool> {
-            Ok(true)
+        fn take_back(&mut self, _: usize) -> io::Result<Truncation> {
+            Ok(Truncation::Done)
         }
     }
 
@@ -163,8 +164,8 @@ mod tests {
     struct Hung(mpsc::Receiver<()>);
 
     impl Medium for Hung {
-        fn prepare(&mut self, _: usize) -> io::Result<bool> {
-            Ok(false)
+        fn prepare(&mut self, _: usize) -> io::Result<Preparation> {
+            Ok(Preparation::NotRotated)
         }
 
         fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
@@ -172,8 +173,8 @@ mod tests {
             Ok(bytes.len())
         }
 
-        fn take_back(&mut self, _: usize) -> io::Result<bool> {
-            Ok(true)
+        fn take_back(&mut self, _: usize) -> io::Result<Truncation> {
+            Ok(Truncation::Done)
         }
     }
 

@@ -1,8 +1,8 @@
 //! Keeps the cache of Etcds up to date.
 //!
-//! A watch can hang without an error. The review of a Scale reveals that, if it names a resource
-//! version that the cache doesn't have. If this *missed change* doesn't arrive soon, all Etcds are
-//! listed again.
+//! A watch can hang without an error, so reviews are used to check it. A Scale has its Etcd's
+//! resource version. If the cache doesn't have that version, the watch has *missed a change*. If
+//! that change doesn't arrive soon, all Etcds are listed again.
 
 use std::io;
 use std::pin::pin;

@@ -61,7 +61,7 @@ struct DetachedSearch<'a> {
     /// finds a branch that extends the range up to the next leaf.
     spans: Vec<(Range<Revision>, Option<u64>)>,
     /// For each child of a branch, the first revision of the next child.
-    ends: HashMap<PageIdentity, Revision>,
+    next_sibling_starts: HashMap<PageIdentity, Revision>,
     /// For each branch, its last child.
     last_children: HashMap<PageIdentity, PageIdentity>,
     /// The file offsets at which misplaced pages belong, according to the number in their header.
@@ -75,7 +75,7 @@ pub(super) fn search(pages: &Pages, survey: &TreeSurvey) -> DetachedChanges {
         gaps: &survey.gaps,
         candidates: Vec::new(),
         spans: Vec::new(),
-        ends: HashMap::new(),
+        next_sibling_starts: HashMap::new(),
         last_children: HashMap::new(),
         vacated: BTreeSet::new(),
     };
@@ -112,7 +112,9 @@ pub(super) fn search(pages: &Pages, survey: &TreeSurvey) -> DetachedChanges {
 
 /// Counts the runs that span a revision.
 struct Coverage {
+    /// The first revisions of the spans, sorted.
     starts: Vec<Revision>,
+    /// The exclusive ends of the spans, sorted independently of `starts`.
     ends: Vec<Revision>,
 }
 
@@ -123,15 +125,19 @@ impl Coverage {
         begun - ended
     }
 
-    /// Returns what can be missing between the change that is due and the next one that was found.
-    /// `due` follows the last found change, so its transaction may or may not have more changes.
-    fn hole(&self, due: Revision, next: Revision) -> Option<Range<Revision>> {
-        let end = Revision::begin(due.main + 1).min(next);
-        // The transaction is complete if a run spans the place just before `end`. To span `due`
-        // isn't enough: after a compaction, the transaction may still go on in a lost leaf.
+    /// Returns what can be missing before `next`, the next change that was found. `expected`
+    /// follows the last found change, so its transaction may or may not have more changes.
+    fn hole(&self, expected: Revision, next: Revision) -> Option<Range<Revision>> {
+        let end = Revision::begin(expected.main + 1).min(next);
+        // `sub` is signed. With -1, this sorts after all changes of the transaction before `end`.
+        let just_before_end = Revision { sub: end.sub - 1, ..end };
+        let has_transaction_begun = expected.sub > 0;
+
+        // To span `expected` isn't enough for a run: after a compaction, the transaction may still
+        // go on in a lost leaf.
         let is_transaction_complete =
-            due < next && due.sub > 0 && self.at(Revision { sub: end.sub - 1, ..end }) > 0;
-        let start = if is_transaction_complete { end } else { due };
+            expected < next && has_transaction_begun && self.at(just_before_end) > 0;
+        let start = if is_transaction_complete { end } else { expected };
         (start < next).then_some(start..next)
     }
 }
@@ -151,7 +157,10 @@ impl DetachedSearch<'_> {
         for (&child, next) in children.iter().zip(children.iter().skip(1)) {
             let end = next.first;
             if self.overlaps_gap(&(child.first..end)) {
-                self.ends.entry(child).and_modify(|known| *known = end.min(*known)).or_insert(end);
+                self.next_sibling_starts
+                    .entry(child)
+                    .and_modify(|known| *known = end.min(*known))
+                    .or_insert(end);
             }
         }
 
@@ -187,7 +196,7 @@ impl DetachedSearch<'_> {
 
     fn coverage(&mut self) -> Coverage {
         // The last child of a branch ends where the branch does.
-        let inherited = self.ends.iter().filter_map(|(page, end)| {
+        let inherited = self.next_sibling_starts.iter().filter_map(|(page, end)| {
             let below = std::iter::successors(self.last_children.get(page), |child| {
                 self.last_children.get(child)
             });
@@ -195,12 +204,16 @@ impl DetachedSearch<'_> {
         });
 
         for (leaf, end) in inherited.collect::<Vec<_>>() {
-            self.ends.entry(leaf).and_modify(|known| *known = end.min(*known)).or_insert(end);
+            self.next_sibling_starts
+                .entry(leaf)
+                .and_modify(|known| *known = end.min(*known))
+                .or_insert(end);
         }
 
         let spans = std::mem::take(&mut self.spans).into_iter().map(|(span, number)| {
-            let by_branch = number
-                .and_then(|number| self.ends.get(&PageIdentity { number, first: span.start }));
+            let by_branch = number.and_then(|number| {
+                self.next_sibling_starts.get(&PageIdentity { number, first: span.start })
+            });
             (span.start, by_branch.map_or(span.end, |end| span.end.max(*end)))
         });
         let (mut starts, mut ends): (Vec<_>, Vec<_>) = spans.unzip();
@@ -227,13 +240,13 @@ impl DetachedSearch<'_> {
             self.candidates.chunk_by(|one, other| one.revision == other.revision).peekable();
         for gap in self.gaps {
             // Intact leaves lie between two gaps, so no run goes on in the next one.
-            let mut due = gap.start;
+            let mut expected = gap.start;
             let mut runs = Vec::new();
             while let Some(copies @ [ChangeCopy { revision, hash, .. }, ..]) =
                 changes.next_if(|copies| copies.iter().all(|copy| copy.revision < gap.end))
             {
-                found.holes.extend(coverage.hole(due, *revision));
-                due = revision.next();
+                found.holes.extend(coverage.hole(expected, *revision));
+                expected = revision.next();
                 let is_in_every_spanning_run = coverage.at(*revision) <= copies.len();
                 let is_trusted = is_in_every_spanning_run
                     && copies.iter().all(|copy| copy.hash == *hash)
@@ -241,11 +254,11 @@ impl DetachedSearch<'_> {
                 if is_trusted {
                     add_to_runs(&mut runs, copies);
                 } else {
-                    found.holes.push(*revision..due);
+                    found.holes.push(*revision..expected);
                 }
             }
 
-            found.holes.extend(coverage.hole(due, gap.end));
+            found.holes.extend(coverage.hole(expected, gap.end));
             found.runs.append(&mut runs);
         }
 

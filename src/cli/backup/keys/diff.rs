@@ -155,8 +155,11 @@ impl Args {
                 let from = moment(from).await?;
                 let to = moment(to.unwrap_or(Target::Latest)).await?;
                 let read = Read::from_store(
-                    (&self.common, store, scratch),
-                    (&from, Some(&to)),
+                    &self.common,
+                    store,
+                    scratch,
+                    &from,
+                    Some(&to),
                     reader,
                     Follow::No,
                 )
@@ -177,7 +180,7 @@ impl Args {
 
         [&**file].into_iter().chain(later_file).try_for_each(verify)?;
         let to_in_same_file = if later_file.is_some() { None } else { to };
-        let mut read = Read::from_file(file, (from, to_in_same_file), reader, Follow::No)?;
+        let mut read = Read::from_file(file, from, to_in_same_file, reader, Follow::No)?;
         let later = match (later_file, to) {
             (None, Some(_)) => return Ok(read),
             (Some(other), _) => {

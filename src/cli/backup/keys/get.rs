@@ -9,10 +9,10 @@ use serde_json::json;
 use super::print::{
     count_keys, keyed, kind, print_document, print_line, print_table, version_json,
 };
-use super::read::{Follow, Read};
+use super::read::{Follow, MomentName, Read};
 use super::{KeyArgs, OUTPUT, OpenedSource};
 use crate::backup::keys::filter::Filter;
-use crate::backup::keys::state::{Reader, Values, Version};
+use crate::backup::keys::state::{Reader, State, Values, Version};
 use crate::base::text::{printable, size};
 use crate::cli::CommandError;
 use crate::cli::backup::damage::{SalvageArgs, add_to_json, conclude, describe_suspect, verify};
@@ -52,13 +52,14 @@ pub(crate) struct Args {
 
 pub(crate) async fn get(args: Args) -> Result<(), CommandError> {
     let filter = Filter { key: args.key.clone().map(OsString::into_vec), ..args.common.filter() };
-    let opened = args.common.open(None, args.damage).await?;
-    let OpenedSource { source, values, scratch } = &opened;
+    let running_cluster = None;
+    let opened = args.common.open(running_cluster, args.damage).await?;
+    let OpenedSource { source, values: value_file, scratch } = &opened;
     let target = args.moment.moment()?.target;
 
     let needs_values = args.values || args.raw;
     let reader = Reader {
-        values,
+        values: value_file,
         reads: &|key| filter.needs(key),
         keeps: &|key, version| needs_values && filter.may_select(key, version),
     };
@@ -68,29 +69,39 @@ pub(crate) async fn get(args: Args) -> Result<(), CommandError> {
             if needs_values {
                 verify(file)?;
             }
-            Read::from_file(file, (target, None), reader, Follow::No)?
+            let later_moment = None;
+            Read::from_file(file, target, later_moment, reader, Follow::No)?
         }
         BackupSource::Store(store) => {
             let moment = prepare(store, args.moment.moment()?).await?;
-            Read::from_store((&args.common, store, scratch), (&moment, None), reader, Follow::No)
-                .await?
+            let later_moment = None;
+            Read::from_store(
+                &args.common,
+                store,
+                scratch,
+                &moment,
+                later_moment,
+                reader,
+                Follow::No,
+            )
+            .await?
         }
     };
 
+    let live_keys = None;
     // If nothing is selected because the keys were deleted, `advise_earlier_revision` advises the
     // `--revision` at which the file still has them.
     let filter = read
-        .resolve(&filter, None)
+        .resolve(&filter, live_keys)
         .map_err(|error| opened.advise_earlier_revision(error, target, &filter, "--revision "))?;
-    let found: Vec<_> = read
-        .moments
-        .from
-        .keys
-        .iter()
-        .filter(|(key, version)| filter.selects(key, version))
-        .collect();
+
+    // `Read` has room for two moments. The only one here is the first of them.
+    let state = &read.moments.from;
+    let moment_name = &read.earlier;
+    let found: Vec<_> =
+        state.keys.iter().filter(|(key, version)| filter.selects(key, version)).collect();
     let last_writes = found.iter().map(|(key, version)| (key.as_slice(), version.mod_revision));
-    print_keys(&args, &found, &read, values)?;
+    print_keys(&args, &found, state, moment_name, value_file)?;
 
     if let Some(suspect) = describe_suspect(source.file(), last_writes) {
         return Err(CommandError::Failed(suspect));
@@ -101,17 +112,17 @@ pub(crate) async fn get(args: Args) -> Result<(), CommandError> {
 fn print_keys(
     args: &Args,
     found: &[(&Vec<u8>, &Version)],
-    read: &Read,
-    values: &Values,
+    state: &State,
+    moment_name: &MomentName,
+    value_file: &Values,
 ) -> Result<(), CommandError> {
-    let state = &read.moments.from;
     if args.raw
         && let Some((key, version)) = found.first()
     {
         if state.may_be_outdated(version) {
             warn(&format!("{} may be outdated", printable(key)));
         }
-        let value = values.get(version).map_err(failed)?;
+        let value = value_file.get(version).map_err(failed)?;
         return if stdout().is_terminal() {
             print_line(&printable(&value))
         } else {
@@ -121,7 +132,7 @@ fn print_keys(
 
     if args.common.output != Output::Text {
         let items = found.iter().map(|(key, version)| {
-            let mut item = keyed(key, version_json(version, args.values.then_some(values))?);
+            let mut item = keyed(key, version_json(version, args.values.then_some(value_file))?);
             if !state.loss.is_empty() {
                 json_patch::merge(
                     &mut item,
@@ -130,7 +141,7 @@ fn print_keys(
             }
             Ok(item)
         });
-        let head = add_to_json(json!({"at": read.earlier.to_json()}), &state.loss);
+        let head = add_to_json(json!({"at": moment_name.to_json()}), &state.loss);
         return print_document(args.common.output, &head, items);
     }
 
@@ -147,9 +158,9 @@ fn print_keys(
     });
     print_table(["REVISION", "SIZE", "KIND", "NOTE", "KEY"], rows, |at| match found.get(at) {
         Some((_, version)) if args.values => {
-            Ok(format!("  {}\n", printable(&values.get(version).map_err(failed)?)))
+            Ok(format!("  {}\n", printable(&value_file.get(version).map_err(failed)?)))
         }
         _ => Ok(String::new()),
     })?;
-    print_line(&format!("{} at {}.", count_keys(found.len()), read.earlier))
+    print_line(&format!("{} at {moment_name}.", count_keys(found.len())))
 }

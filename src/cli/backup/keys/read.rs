@@ -152,10 +152,13 @@ impl Read {
         Self { moments: Moments { from: earlier.state, to, trail }, earlier: earlier.name, later }
     }
 
-    /// Recovers the earlier and, if given, the later of `moments`, by replaying a store's WAL.
+    /// Recovers the moment `from` and, if given, the later moment `to`, by replaying a store's WAL.
     pub(super) async fn from_store(
-        (common, store, scratch): (&KeyArgs, &Store, &Scratch),
-        moments: (&Prepared, Option<&Prepared>),
+        common: &KeyArgs,
+        store: &Store,
+        scratch: &Scratch,
+        from: &Prepared,
+        to: Option<&Prepared>,
         reader: Reader<'_>,
         follow: Follow,
     ) -> Result<Self, CommandError> {
@@ -184,7 +187,7 @@ impl Read {
 
         // The replay repeats etcd's compactions, which erase history that the trail needs.
         let before_compaction = (follow == Follow::Yes).then_some(extend_trail);
-        let found = visitor.visit(moments, &mut read_moment, before_compaction).await;
+        let found = visitor.visit((from, to), &mut read_moment, before_compaction).await;
         end_progress();
 
         let (earlier, later) = found.map_err(failed)?;
@@ -195,7 +198,8 @@ impl Read {
     /// Reads the moments from a file.
     pub(super) fn from_file(
         file: &SnapshotFile,
-        (from, to): (Target, Option<Target>),
+        from: Target,
+        to: Option<Target>,
         reader: Reader<'_>,
         follow: Follow,
     ) -> Result<Self, CommandError> {

@@ -446,7 +446,7 @@ impl Args {
             BackupSource::File(file) => {
                 verify(file)?;
                 refuse_corrupt(file)?;
-                return Read::from_file(file, (from, to), reader, Follow::Yes);
+                return Read::from_file(file, from, to, reader, Follow::Yes);
             }
         };
 
@@ -456,8 +456,11 @@ impl Args {
             None => None,
         };
         Read::from_store(
-            (&self.common, store, &input.scratch),
-            (&from, to.as_ref()),
+            &self.common,
+            store,
+            &input.scratch,
+            &from,
+            to.as_ref(),
             reader,
             Follow::Yes,
         )

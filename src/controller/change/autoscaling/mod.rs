@@ -16,6 +16,8 @@ use crate::etcd::{Autoscaled, IntOrText, Text};
 
 pub(super) use storage::wants_defragmentation;
 
+/// Adjusts the target: applies the stored result of autoscaling, and keeps the present quota while
+/// the database doesn't fit a lower one.
 pub(super) fn shape(observed: &mut Observed) {
     apply_result(observed);
     quota_floor::shape(observed);
@@ -57,20 +59,25 @@ fn raise(written: &mut IntOrText<'static>, scaled: Option<&str>) {
     }
 }
 
+/// Decides the next sizes, and writes them into the planned status. Reports `Working` if there is a
+/// new reason for a size.
 pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
     let before = plan.status.autoscaling.take().unwrap_or_default();
     let mut status = before.clone();
     plan.autoscaling_limits.extend(storage::scale(observed, &mut status));
     plan.autoscaling_limits.extend(compute::scale(observed, &mut status));
 
-    let new_reason =
-        if status.storage_reason.is_some() && status.storage_reason != before.storage_reason {
-            status.storage_reason.clone()
-        } else if status.compute_reason != before.compute_reason {
-            status.compute_reason.clone()
-        } else {
-            None
-        };
+    // The storage's reason takes precedence. But if it was only cleared, it must not hide a new
+    // reason for CPU or memory.
+    let has_new_storage_reason =
+        status.storage_reason.is_some() && status.storage_reason != before.storage_reason;
+    let new_reason = if has_new_storage_reason {
+        status.storage_reason.clone()
+    } else if status.compute_reason != before.compute_reason {
+        status.compute_reason.clone()
+    } else {
+        None
+    };
     plan.status.autoscaling = Some(status).filter(|status| *status != Autoscaled::default());
     if let Some(stall) = quota_floor::find_stall(observed) {
         return stall.into();

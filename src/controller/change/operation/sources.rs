@@ -177,12 +177,7 @@ fn scheduled(observed: &Observed) -> Option<RequestedOperation> {
 /// failed defragmentation of a full database is repeated once.
 fn for_full_database(observed: &Observed) -> Option<RequestedOperation> {
     let inputs = &observed.inputs;
-    let hour = inputs
-        .now
-        .as_second()
-        .div_euclid(REQUEST_LIFETIME.as_secs())
-        .saturating_mul(REQUEST_LIFETIME.as_secs());
-    let hour = Timestamp::from_second(hour).ok()?;
+    let hour = round_down(inputs.now, SignedDuration::from_hours(1))?;
     let request = OpRequest::new(defragment::NAME, json!({}));
     if !inputs.has_alarm(NOSPACE) {
         if !wants_defragmentation(observed) {
@@ -198,6 +193,7 @@ fn for_full_database(observed: &Observed) -> Option<RequestedOperation> {
     let mut id = format!("the database is full at {hour}, pods {pods_hash}");
     let alarms = inputs.reports().flat_map(|report| &report.alarms);
     if alarms.filter(|alarm| alarm.kind == NOSPACE).all(|it| has_departed(observed, it.member)) {
+        // With the number in the id, each further departure requests a new defragmentation.
         let members = cluster_members(observed).unwrap_or_default().len();
         id = format!("{id}, of members that have left, while {members} remain");
     }
@@ -252,9 +248,7 @@ fn before_source_stop(observed: &Observed) -> Option<RequestedOperation> {
 /// Asks for the users of the spec. An attempt that fails is repeated in the next minute.
 fn authentication(observed: &Observed) -> Option<RequestedOperation> {
     let revision = authenticate::pending_authentication(observed)?;
-    let minute =
-        Timestamp::from_second(observed.inputs.now.as_second().div_euclid(60).saturating_mul(60))
-            .ok()?;
+    let minute = round_down(observed.inputs.now, SignedDuration::from_mins(1))?;
     let id = format!(
         "generation {} at {minute}, {:.8}",
         observed.inputs.etcd.generation,
@@ -266,6 +260,12 @@ fn authentication(observed: &Observed) -> Option<RequestedOperation> {
         OpRequest::new(authenticate::NAME, json!({})),
         observed.inputs.now,
     ))
+}
+
+/// Rounds a time down to a multiple of `interval`. An id with that time changes once per interval.
+fn round_down(time: Timestamp, interval: SignedDuration) -> Option<Timestamp> {
+    let seconds = interval.as_secs();
+    Timestamp::from_second(time.as_second().div_euclid(seconds).saturating_mul(seconds)).ok()
 }
 
 /// Why the request in an annotation can't be read.
@@ -304,7 +304,7 @@ fn lead_requested(etcd: &Etcd) -> Option<Result<(String, Timestamp), UnreadableR
     Some(Err(UnreadableRequest::NoMemberWithTime { text: text.clone(), etcd: etcd.name.clone() }))
 }
 
-/// Lists the requests in annotations that can't be read. A request for a leader doesn't count once
+/// Lists the requests in annotations that can't be read. A request for a leader isn't reported once
 /// the named member has left.
 pub(crate) fn unusable_requests(
     etcd: &Etcd,

@@ -1,10 +1,11 @@
 //! The next step of one port: its level, and its certificates.
 //!
-//! The levels are ordered: `Plain` < `Both` < `Tls`. A [`Side`] has one port's settings. While a
+//! The levels are ordered: `Plain` < `Both` < `Tls`. At `Both`, a member has certificates and can
+//! connect with TLS, but still listens without TLS. A [`Side`] has one port's settings. While a
 //! step is rolled out, its `level` is the new level, and `before` is the level that pods may still
 //! have.
-
-use std::cmp::Ordering;
+//!
+//! An *overlap* is the time during a change of CA in which the client port trusts both CAs.
 
 use crate::base::member::{Config, Scheme};
 use crate::controller::change::client_ca;
@@ -19,16 +20,14 @@ impl Side {
     /// Takes a step towards a level, if the last step is complete. A step that is under way can be
     /// reverted.
     fn advance(&mut self, target: TlsLevel) {
-        let direction = target.cmp(&self.level);
         let is_last_step_complete = self.level == self.before;
-        let leads_back = direction == self.before.cmp(&self.level);
+        let reverts_step_up = self.before < self.level && target < self.level;
+        let reverts_step_down = self.before > self.level && target > self.level;
         if is_last_step_complete {
             // The way between `Plain` and `Tls` leads through `Both`.
-            self.level = match (direction, self.level) {
-                (Ordering::Equal, _) | (_, TlsLevel::Both) => target,
-                _ => TlsLevel::Both,
-            };
-        } else if leads_back {
+            let is_within_one_step = target == self.level || self.level == TlsLevel::Both;
+            self.level = if is_within_one_step { target } else { TlsLevel::Both };
+        } else if reverts_step_up || reverts_step_down {
             std::mem::swap(&mut self.level, &mut self.before);
         }
     }
@@ -96,6 +95,17 @@ impl PortSwitch<'_> {
         self.check(&as_verified_by_etcd(side))
     }
 
+    /// Updates the `revision` of a side with the wanted certificates. A new revision restarts the
+    /// pods, so that etcd reads the CAs again. Only a bundle of CAs that the controller decides has
+    /// a revision.
+    fn update_revision(&self, side: &mut Side, can_change_over: bool) {
+        if !self.observed.inputs.etcd.desired().has_own_bundle(self.port) {
+            side.revision.clear();
+        } else if can_change_over && let Some(revision) = self.revision_of_cas(side) {
+            side.revision = revision;
+        }
+    }
+
     fn revision_of_cas(&self, side: &Side) -> Option<String> {
         let (secrets, _) = self.secrets?;
         secrets.revision_of_authorities(side.secrets()?)
@@ -127,17 +137,18 @@ impl Security {
         let port = switch.port;
         let etcd = &switch.observed.inputs.etcd;
         let wanted = self.wanted.side(port).clone();
-        let mut side = self.next.side(port).clone();
+        // `self.next` still has the stored settings: the caller assigns the results afterwards.
+        let stored = self.next.side(port).clone();
+        let mut side = stored.clone();
 
-        // The wanted Secrets are *valid* if members can run with them, and *usable* if the port can
-        // also change over to them from its present Secrets.
+        // First check that members can run with the wanted Secrets.
         let is_issued = etcd.desired().issuer(port).is_some();
-        let valid = if is_issued && switch.secrets.is_none() {
+        let run_check = if is_issued && switch.secrets.is_none() {
             Err(SecretError::Unreadable)
         } else {
             switch.check(&wanted)
         };
-        self.is_pending |= is_issued && valid.is_err();
+        self.is_pending |= is_issued && run_check.is_err();
 
         // While the client port trusts two CAs, no step can be decided without the Secrets.
         if side.overlap.is_some() && switch.secrets.is_none() {
@@ -148,8 +159,10 @@ impl Security {
             side.before = side.level;
         }
 
-        let usable = valid.clone().and_then(|()| switch.check_changeover(&side, &wanted));
-        let target = self.next_level(switch, &side, valid.is_ok(), usable.is_ok());
+        // Then check that the port can also change over to them from its present Secrets.
+        let changeover_check =
+            run_check.clone().and_then(|()| switch.check_changeover(&side, &wanted));
+        let target = self.next_level(switch, &side, run_check.is_ok(), changeover_check.is_ok());
 
         // Without pods, the client port jumps to the wanted level. The peer port takes each step
         // even then, since the peer URLs stay registered.
@@ -162,7 +175,7 @@ impl Security {
 
         // During a change to another CA, `client_ca` decides the client port's certificates.
         if port == Port::Clients
-            && usable.is_ok()
+            && changeover_check.is_ok()
             && let Some((secrets, config)) = switch.secrets
             && let Some(names) = wanted.secrets()
         {
@@ -179,39 +192,34 @@ impl Security {
             }
         }
 
-        let takes_wanted = usable.is_ok() && wanted.certificates.is_some();
-        if takes_wanted || side.certificates.is_none() {
+        let can_take_wanted = changeover_check.is_ok() && wanted.certificates.is_some();
+        if can_take_wanted || side.certificates.is_none() {
             side.certificates.clone_from(&wanted.certificates);
         }
+        let has_wanted_certificates = side.certificates == wanted.certificates;
 
-        let has_wanted = side.certificates == wanted.certificates;
-        let is_complete =
-            switch.was_rolled_out && self.next.side(port).certificates == wanted.certificates;
-        let is_unused = has_wanted && switch.observed.is_hibernated();
-        if is_complete || is_unused || side.level == TlsLevel::Plain {
+        // An overlap ends once no pod can have the former certificates.
+        let all_pods_have_wanted =
+            switch.was_rolled_out && stored.certificates == wanted.certificates;
+        let wakes_with_wanted = has_wanted_certificates && switch.observed.is_hibernated();
+        if all_pods_have_wanted || wakes_with_wanted || side.level == TlsLevel::Plain {
             side.overlap = None;
         }
 
-        // A new `revision` restarts the pods, so that etcd reads the CAs again. Only a bundle of
-        // CAs that the controller decides has a revision.
         if side.level == TlsLevel::Plain {
             side.certificates = None;
             side.revision.clear();
-        } else if has_wanted && !etcd.desired().has_own_bundle(port) {
-            side.revision.clear();
-        } else if has_wanted
-            && usable.is_ok()
-            && let Some(revision) = switch.revision_of_cas(&side)
-        {
-            side.revision = revision;
+        } else if has_wanted_certificates {
+            switch.update_revision(&mut side, changeover_check.is_ok());
         }
 
-        // Only usable, wanted Secrets are known to let a member start. Check any others.
-        if self.hazard.is_none() && (!has_wanted || usable.is_err()) {
+        // Only wanted Secrets that passed both checks are known to let a member start. Check any
+        // others.
+        if self.hazard.is_none() && (!has_wanted_certificates || changeover_check.is_err()) {
             let error = switch.check_restart(&side).err();
             self.hazard = error.map(|error| Hazard::Unusable(error.to_string()));
         }
-        self.errors.extend(usable.err().map(|error| error.to_string()));
+        self.errors.extend(changeover_check.err().map(|error| error.to_string()));
         side
     }
 
@@ -220,8 +228,8 @@ impl Security {
         &mut self,
         switch: &PortSwitch<'_>,
         side: &Side,
-        is_valid: bool,
-        is_usable: bool,
+        can_run_wanted: bool,
+        can_change_over: bool,
     ) -> TlsLevel {
         let wanted = self.wanted.side(switch.port);
         let is_peers = switch.port == Port::Peers;
@@ -237,7 +245,7 @@ impl Security {
 
         let changes_certificates = side.certificates != wanted.certificates;
         let is_rolling_out_both = side.level == TlsLevel::Both && !switch.was_rolled_out;
-        let is_correcting = (changes_certificates && is_valid) || is_rolling_out_both;
+        let is_correcting = (changes_certificates && can_run_wanted) || is_rolling_out_both;
         let is_last_step =
             side.level.min(side.before) == TlsLevel::Both && wanted.level == TlsLevel::Tls;
         if is_peers && is_last_step && is_correcting {
@@ -246,7 +254,7 @@ impl Security {
         }
 
         let only_steps_down = !changes_certificates && wanted.level < side.level;
-        if is_usable || only_steps_down { wanted.level } else { side.level }
+        if can_change_over || only_steps_down { wanted.level } else { side.level }
     }
 }
 

@@ -75,17 +75,18 @@ fn syntax(urls: &CelUrlList) -> Validation {
     // Resolvers read a host whose last label is a number, such as `10.1` or `0x7f`, as an address.
     let numeric = r"^[^:]+://([^:]*\.)?([0-9]+|0[xX][^.:]*)\.?(:|$)";
     let ipv4_mapped = r"\[[0:]+:(?i:ffff):[^]]+\]";
+
+    let has_shape = matches("self", &shape);
     let is_ipv6 = format!("isIP({BRACKETED}) && ip({BRACKETED}).family() == 6");
+    let is_ipv4_mapped = matches("self", ipv4_mapped);
+    let is_numeric = matches("self", numeric);
+    let is_valid_in_brackets = format!("{is_ipv6} || {is_ipv4_mapped}");
+    let is_name_or_ipv4 = format!("!{is_numeric} || isIP({HOST})");
 
     text_rule(
         urls.syntax_rule,
         urls.path,
-        format!(
-            "{} && (self.contains('[') ? {is_ipv6} || {} : !{} || isIP({HOST}))",
-            matches("self", &shape),
-            matches("self", ipv4_mapped),
-            matches("self", numeric)
-        ),
+        format!("{has_shape} && (self.contains('[') ? {is_valid_in_brackets} : {is_name_or_ipv4})"),
         if urls.port_is_optional {
             " is no client endpoint: write http or https, a DNS name or an IP address (IPv6 in \
              brackets) and perhaps a port, and nothing else, such as \"https://10.0.0.1:2379\""
@@ -106,16 +107,16 @@ fn host(urls: &CelUrlList) -> Validation {
         r"\[[0:]+:(?i:ffff):(127\.|0\.0\.0\.0|169\.254\.|22[4-9]\.|23[0-9]\.|255\.255\.255\.255)";
     let reachable = |ip: &str| format!("(!isIP({ip}) || ip({ip}).isGlobalUnicast())");
 
+    let is_bracketed = matches("self", bracketed);
+    let is_reachable_ipv6 =
+        format!("{} && !{}", reachable(BRACKETED), matches("self", unreachable_ipv4_mapped));
+    let is_reachable_host = format!("{} && !{}", reachable(HOST), matches("self", local));
+
     text_rule(
         urls.host_rule,
         urls.path,
         format!(
-            "!self.contains('://') || ({} ? {} && !{} : {} && !{})",
-            matches("self", bracketed),
-            reachable(BRACKETED),
-            matches("self", unreachable_ipv4_mapped),
-            reachable(HOST),
-            matches("self", local)
+            "!self.contains('://') || ({is_bracketed} ? {is_reachable_ipv6} : {is_reachable_host})"
         ),
         " can't be reached from other pods: its host is loopback, unspecified, link-local, \
          multicast or broadcast. Write a name or an address that they can reach",
@@ -170,21 +171,20 @@ fn scheme(
         matches("u", "^(?i)https://")
     );
     let is_unchanged = format!("({stored_has_tls} == {wants_tls} && {})", unchanged(list));
-    // With TLS and `plainClients`, the client port serves both schemes, so any URL fits.
-    let serves_both_or = if port == Port::Clients {
-        format!("({wants_tls} && self.?security.?plainClients.orValue(false)) || ")
-    } else {
-        String::new()
-    };
+
+    // The rule passes if any of these is true.
+    let mut alternatives = vec![format!("!{}", has("self", list))];
+    if port == Port::Clients {
+        // With TLS and `plainClients`, the client port serves both schemes, so any URL fits.
+        alternatives.push(format!("({wants_tls} && self.?security.?plainClients.orValue(false))"));
+    }
+    alternatives.push(format!("(oldSelf.hasValue() && {is_unchanged})"));
+    alternatives.push(every(&format!("self.{list}"), &fits));
 
     Validation::new(
         rule,
         "spec",
-        format!(
-            "!{} || {serves_both_or}(oldSelf.hasValue() && {is_unchanged}) || {}",
-            has("self", list),
-            every(&format!("self.{list}"), &fits)
-        ),
+        alternatives.join(" || "),
         format!(
             "({} ? {} : {wants_tls} ? {} : {})",
             has("self", secrets_field),

@@ -109,7 +109,8 @@ mod tests {
     fn violations(window: &Value) -> Vec<Violation> {
         let json = json!({"spec": {"maintenanceWindow": window}}).to_string();
         let etcd = Etcd::parse(&json).unwrap();
-        let settings = Settings { controller_user: Some(String::new()), ..Settings::default() };
+        let settings =
+            Settings { controller_user: Some(Settings::UNNAMED_CONTROLLER), ..Settings::default() };
 
         let verdict = validate(&Request::Create(&View::new(&etcd, "shop")), &settings, "alice");
         let mut violations = verdict.violations;

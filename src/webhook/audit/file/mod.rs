@@ -4,6 +4,13 @@
 //! If the log is a symbolic link, its target is rotated. If another tool moves the log, the next
 //! write notices that and opens the path again. No `SIGHUP` is needed.
 //!
+//! A rotation has three steps:
+//!
+//! 1. Rename `<log>` to `<log>.1`, `<log>.1` to `<log>.2`, and so on. If no number is free, the
+//!    oldest file becomes `<log>.deleting`.
+//! 2. Open a new `<log>`.
+//! 3. Delete `<log>.deleting`.
+//!
 //! A rotation can fail, for example if the file is append-only or mounted by itself. No file is
 //! deleted then, and each record tries the rotation again. The open file grows to the size that all
 //! files may have together, and beyond that behaves like a full disk. The rotated files may
@@ -19,6 +26,7 @@ use std::path::{Path, PathBuf};
 
 use serde::de::IgnoredAny;
 
+use super::lines::{Preparation, Truncation};
 use super::lock::{LogLock, lock_path};
 use super::{Counters, Medium};
 use crate::base::telemetry;
@@ -221,7 +229,7 @@ struct LogFile<D> {
     rotation: Rotation,
     file: File,
     file_system: D,
-    /// Whether a rotation has renamed the file, and hasn't deleted the oldest one yet.
+    /// Whether a rotation has renamed the files, and has yet to complete steps 2 and 3.
     is_rotating: bool,
     counters: Counters,
     _lock: LogLock,
@@ -288,10 +296,10 @@ fn fits(file: &Metadata, bytes: u64, max_bytes: u64) -> bool {
 }
 
 impl<D: RotationSteps> Medium for LogFile<D> {
-    fn prepare(&mut self, bytes: usize) -> io::Result<bool> {
+    fn prepare(&mut self, bytes: usize) -> io::Result<Preparation> {
         let bytes = bytes as u64;
         let open = self.file.metadata()?;
-        let mut is_rotated = false;
+        let mut preparation = Preparation::NotRotated;
         if !self.is_rotating && !self.is_in_place(&open) {
             // Another tool has moved or deleted the file.
             self.reopen()?;
@@ -299,25 +307,25 @@ impl<D: RotationSteps> Medium for LogFile<D> {
             if let Err(error) = self.rotate() {
                 check_encoding(&self.file)?;
                 self.check_room_without_rotation(&error, bytes)?;
-                return Ok(false);
+                return Ok(Preparation::NotRotated);
             }
-            is_rotated = true;
+            preparation = Preparation::Rotated;
         }
 
         // An editor may have saved the open file in another encoding.
         check_encoding(&self.file)?;
         self.counters.set_defect(None);
-        Ok(is_rotated)
+        Ok(preparation)
     }
 
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         self.file.write(bytes)
     }
 
-    fn take_back(&mut self, bytes: usize) -> io::Result<bool> {
+    fn take_back(&mut self, bytes: usize) -> io::Result<Truncation> {
         let length = self.file.metadata()?.len();
         self.file.set_len(length.saturating_sub(bytes as u64))?;
-        Ok(true)
+        Ok(Truncation::Done)
     }
 }
 
@@ -335,8 +343,8 @@ impl AppendOnly {
 }
 
 impl Medium for AppendOnly {
-    fn prepare(&mut self, _: usize) -> io::Result<bool> {
-        Ok(false)
+    fn prepare(&mut self, _: usize) -> io::Result<Preparation> {
+        Ok(Preparation::NotRotated)
     }
 
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
@@ -346,8 +354,8 @@ impl Medium for AppendOnly {
         telemetry::write_blocking(&self.file, bytes)
     }
 
-    fn take_back(&mut self, _: usize) -> io::Result<bool> {
-        Ok(false)
+    fn take_back(&mut self, _: usize) -> io::Result<Truncation> {
+        Ok(Truncation::Unsupported)
     }
 }
 

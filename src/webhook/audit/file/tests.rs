@@ -18,7 +18,7 @@ pub(crate) fn in_directory() -> (tempfile::TempDir, PathBuf) {
 }
 
 fn append(log: &mut Box<dyn Medium>, line: &str) -> bool {
-    let rotated = log.prepare(line.len()).unwrap();
+    let rotated = log.prepare(line.len()).unwrap() == Preparation::Rotated;
     assert_eq!(log.write(line.as_bytes()).unwrap(), line.len());
     rotated
 }
