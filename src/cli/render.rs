@@ -33,7 +33,7 @@ use super::output::{ColorArgs, print_as_is};
 use super::review::read;
 use super::rules::LevelArgs;
 use super::{CommandError, failed, run_until_done, usage};
-use crate::base::member::stamp::VALID as REPORT_LIFETIME;
+use crate::base::member::stamp::REPORT_LIFETIME;
 use crate::base::member::{MEMBER_REPORT, Report as MemberReport};
 use crate::base::telemetry;
 use crate::base::text::escaped;
@@ -44,6 +44,7 @@ use crate::lint::diagnostics::{Level, Report, Source, text};
 use crate::lint::discovery::files::STDIN;
 use crate::lint::objects::Objects;
 use crate::lint::{Filter, Lint};
+use crate::rules::Settings;
 
 /// The images in `manifests/standalone`.
 static ETCD_IMAGE: LazyLock<String> = LazyLock::new(default_image);
@@ -110,8 +111,7 @@ pub(super) fn run(args: &Args) -> Result<(), CommandError> {
     let sources: Vec<Source> =
         args.files.iter().map(|file| read(file)).collect::<Result<_, _>>()?;
     let mut policy = args.levels.policy(&args.controller.allowed)?;
-    // `Some` turns the rules for etcd-warden's controller on, as `lint --with-controller` does.
-    policy.rules.controller_user = Some(String::new());
+    policy.rules.controller_user = Some(Settings::UNNAMED_CONTROLLER);
     let mut lint = Lint::new(policy, Filter::default());
     lint.namespace.clone_from(&args.namespace);
 

@@ -51,9 +51,10 @@ pub(crate) struct Inputs {
     pub(crate) last_reports: Vec<(String, SeenStarts)>,
     /// Whether the namespace is being deleted. Looked up for a deletion, and before an irreversible
     /// write.
-    pub(crate) namespace_ends: bool,
-    /// Whether the CRD is being deleted without a confirmation. Looked up for a deletion.
-    pub(crate) definition_ends: bool,
+    pub(crate) is_namespace_terminating: bool,
+    /// Whether the Etcds' CRD is being deleted, and lacks the annotation `ALLOW_DELETION` by which
+    /// a person confirms that. Looked up only while the Etcd is being deleted.
+    pub(crate) is_crd_terminating: bool,
     /// The `EtcdOpsTasks` about the Etcd. `None` if their CRD isn't installed.
     pub(crate) tasks: Option<Vec<OpsTask>>,
     /// Etcds with members in the same cluster, or that join the same cluster.
@@ -80,7 +81,8 @@ pub(crate) struct Inputs {
     pub(crate) upgrade_waits: Option<String>,
     /// The namespace's `ResourceQuotas`. Read for autoscaling, and before an irreversible write.
     pub(crate) quotas: Vec<ResourceQuota>,
-    /// The pod templates that were tried, each with its result.
+    /// The results of this reconciliation's dry runs of pods, each with the pod's template. They
+    /// show whether a pod could be created and started.
     pub(crate) trials: Vec<(Value, Trial)>,
     /// The pods and PVCs of any manager, if the Etcd is or was etcd-druid's.
     pub(crate) inventory: Option<Inventory>,
@@ -122,7 +124,7 @@ impl Inputs {
             return Some(set);
         }
         // Without a StatefulSet, every pod counts as outdated, unless the Etcd is being deleted.
-        Some(&**self.pods.first()?.outdated.as_ref()?)
+        Some(&**self.pods.first()?.outdated_object.as_ref()?)
     }
 
     /// Returns the revision of the pod template, once the StatefulSet's controller has seen the
@@ -150,7 +152,7 @@ impl Inputs {
 
     /// Whether an outdated pod and the template have different values in this annotation.
     pub(crate) fn differs_in(&self, pod: &Pod, annotation: &str) -> bool {
-        let Some(pod) = &pod.outdated else { return false };
+        let Some(pod) = &pod.outdated_object else { return false };
         let Some(set) = self.typed_set() else { return false };
         pod.pod_annotation(annotation) != set.pod_annotation(annotation)
     }
@@ -216,7 +218,7 @@ impl Inputs {
     }
 
     /// Returns the number of pods, if a succession decides that number.
-    pub(crate) fn held_pods(&self) -> Option<u32> {
+    pub(crate) fn succession_pod_count(&self) -> Option<u32> {
         self.succession()?.pods(&self.etcd)
     }
 
@@ -280,7 +282,7 @@ impl Inputs {
     /// Returns how many pods a hibernation has yet to stop. `None` if there are none, if
     /// `spec.replicas` isn't 0, or if a succession decides the number of pods.
     pub(crate) fn pods_to_stop(&self) -> Option<u32> {
-        if self.etcd.spec.replicas > 0 || self.held_pods().is_some() {
+        if self.etcd.spec.replicas > 0 || self.succession_pod_count().is_some() {
             return None;
         }
 
@@ -298,7 +300,7 @@ impl Inputs {
     }
 
     /// Whether the status lists the member of a pod.
-    pub(crate) fn lists(&self, pod: &Pod) -> bool {
+    pub(crate) fn is_listed_in_status(&self, pod: &Pod) -> bool {
         let name = self.etcd.member(pod.ordinal);
         self.etcd.status.members.iter().any(|member| member.name == name)
     }

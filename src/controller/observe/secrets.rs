@@ -20,7 +20,7 @@ use crate::base::pki::cluster::ClusterCa;
 use crate::base::pki::fingerprints;
 use crate::base::text::sha256;
 use crate::controller::etcd::Etcd;
-use crate::controller::render::protection::{Protection, Side, binding_host, overlapping_cas};
+use crate::controller::render::protection::{Protection, Side, binding_host, client_ca_bundle};
 use crate::controller::render::users::InvalidUser;
 use crate::controller::render::users::{binding_of_source, wanted_users};
 use crate::controller::secret::Secret;
@@ -84,6 +84,9 @@ pub(crate) fn secret_names(etcd: &Etcd, present: Option<&Protection>) -> BTreeSe
     let desired = etcd.desired();
     let wanted = Protection::wanted(etcd);
     let mut names = BTreeSet::new();
+
+    // What the pods have, and what they are to get: the certificates of both ports and, with
+    // authentication, root's password, the key that signs tokens, and the bindings.
     for protection in present.into_iter().chain([&wanted]) {
         for side in Port::ALL.iter().filter_map(|port| protection.side(*port).secrets()) {
             names.extend([&side.ca, &side.server].into_iter().chain(&side.client).cloned());
@@ -97,21 +100,24 @@ pub(crate) fn secret_names(etcd: &Etcd, present: Option<&Protection>) -> BTreeSe
         }
     }
 
-    if Port::ALL.iter().any(|port| desired.has_own_ca(*port)) {
+    // The controller's CAs, and the default binding.
+    if Port::ALL.iter().any(|port| desired.uses_controller_ca(*port)) {
         names.insert(desired.ca_secret());
     }
     if etcd.spec.security.tls.is_some() || etcd.status.binding.is_some() {
         names.insert(OwnSecret::Binding.name(&etcd.name));
     }
 
+    // The bundle with the former and the new CA, whenever the client port's CA may change.
     let changes_certificates =
         present.is_some_and(|present| present.clients.certificates != wanted.clients.certificates);
     let uses_cert_manager =
         matches!(desired.issuer(Port::Clients), Some((Issuer::CertManager(_), _)));
     if changes_certificates || uses_cert_manager {
-        names.insert(overlapping_cas(etcd).secret);
+        names.insert(client_ca_bundle(etcd).secret);
     }
 
+    // The client certificate that applications get for the JSON gateway.
     if etcd.spec.etcd.enable_grpc_gateway
         && let Some((issuer, _)) = desired.issuer(Port::Clients)
     {
@@ -201,7 +207,7 @@ impl<'a> Secrets<'a> {
             .check_servers(&members, now)
             .map_err(|finding| SecretError::from_finding(&names.server, names, finding))?;
 
-        let has_peers = config.replicas > 1 || self.inputs.etcd.sources() > 0;
+        let has_peers = config.replicas > 1 || self.inputs.etcd.source_member_count() > 0;
         let verifies_names = port == Port::Peers && has_peers && !names.skips_san_verification;
         if verifies_names && matches_no_pod(&server.hosts(), &config.host(0)) {
             return Err(SecretError::Wildcard {
@@ -210,6 +216,7 @@ impl<'a> Secrets<'a> {
             });
         }
 
+        // Without a Secret for clients, the server's certificate is the client certificate too.
         let client = names.client.as_ref().unwrap_or(&names.server);
         self.key_material(client, names)?
             .check_client(now)
@@ -250,7 +257,7 @@ impl<'a> Secrets<'a> {
     }
 
     /// Checks that members with the Secrets `one` and members with the Secrets `other` accept each
-    /// other.
+    /// other. A peer that connects presents its server certificate as its client certificate.
     pub(crate) fn check_mutual(
         self,
         one: &SecretNames,
@@ -277,6 +284,7 @@ impl<'a> Secrets<'a> {
             fingerprints(&all).partition(|(hash, _)| loaded.contains(hash));
         let known = known.into_iter().map(|(_, text)| text).collect::<Vec<_>>().join("\n");
         let as_loaded = KeyMaterial { authorities: known.as_bytes(), ..material };
+        // Only `Untrusted` counts, so `check_client` serves as a check of the chain.
         !new.is_empty()
             && as_loaded.check_client(self.inputs.now) == Err(CertificateFinding::Untrusted)
     }
@@ -338,7 +346,8 @@ impl<'a> Secrets<'a> {
     }
 }
 
-/// Returns the Secret's keys for a CA: certificate, private key, links, and former CAs.
+/// Returns the Secret's keys for a CA: its certificate, its private key, the certificates by which
+/// each former CA has cross-signed the next, and the former CAs that are still trusted.
 pub(crate) fn authority_keys(port: Port) -> [String; 4] {
     [".crt", ".key", "-links.crt", "-former.crt"].map(|end| format!("{}{end}", port.name()))
 }

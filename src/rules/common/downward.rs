@@ -4,7 +4,7 @@ use crate::base::text::phrase::{choice, phrase, string, value};
 use crate::etcd::checks::Quantity;
 use crate::etcd::desired::{BACKUP_CONTAINER, CONTAINER};
 use crate::etcd::is_qualified_name;
-use crate::rules::finding::{Finding, Report};
+use crate::rules::finding::{Finding, Report, invalid_number};
 use crate::rules::input::node::JsonNode;
 use crate::rules::input::sizes::{HUGE_PAGES, STANDARD_RESOURCES};
 
@@ -37,12 +37,13 @@ const BYTE_DIVISORS: &[&str] =
 /// reference may name, besides single labels and annotations.
 pub(crate) fn check(source: &JsonNode<'_, '_>, fields: &[&'static str], report: &mut Report) {
     let field = source.field("fieldRef");
-    report.add(field.given("apiVersion").check_word(&["v1"]));
-    report.add(check_field_path(&field.given("fieldPath"), fields));
+    report.add(field.non_empty_field("apiVersion").check_word(&["v1"]));
+    report.add(check_field_path(&field.non_empty_field("fieldPath"), fields));
 
     let reference = source.field("resourceFieldRef");
-    report.add(reference.given("containerName").check_word(&[CONTAINER, BACKUP_CONTAINER]));
-    let resource = reference.given("resource");
+    report
+        .add(reference.non_empty_field("containerName").check_word(&[CONTAINER, BACKUP_CONTAINER]));
+    let resource = reference.non_empty_field("resource");
     if resource.fails(is_resource) {
         let fix =
             phrase!("write one such as {} or {}", choice("limits.memory"), choice("requests.cpu"));
@@ -50,8 +51,8 @@ pub(crate) fn check(source: &JsonNode<'_, '_>, fields: &[&'static str], report: 
     }
 
     let is_cpu = resource.text().ends_with("cpu");
-    if let Some(finding) = check_divisor(&reference.given("divisor"), is_cpu) {
-        report.add(finding.reads(&["../resource"]));
+    if let Some(finding) = check_divisor(&reference.non_empty_field("divisor"), is_cpu) {
+        report.add(finding.with_input_fields(&["../resource"]));
     }
 }
 
@@ -77,9 +78,10 @@ fn check_divisor(divisor: &JsonNode<'_, '_>, is_cpu: bool) -> Option<Finding> {
         return divisor.check_word(divisors);
     }
 
-    // Any integer that gets here is invalid, since 1 was accepted above. The `?` returns for an
-    // absent divisor, and for a wrong type, which `check_shape` reports.
-    let draft = divisor.outside(&(1..=1))?.because("is no unit");
+    // An absent divisor is valid, and `check_shape` reports a wrong type.
+    let integer = divisor.value.as_i64()?;
+    // The valid integers have returned above.
+    let draft = invalid_number(divisor.path, integer).because("is no unit");
     Some(draft.fix(phrase!(
         "write one such as {} or {}",
         string("1"),

@@ -125,6 +125,7 @@ mod tests {
     use std::sync::{Mutex, mpsc};
 
     use super::*;
+    use crate::webhook::audit::lines::{Preparation, Truncation};
 
     const SOON: Duration = Duration::from_secs(90);
     const BOUNDS: Bounds = Bounds { queue_bytes: 64, waiters: 2 };
@@ -142,8 +143,8 @@ mod tests {
     }
 
     impl Medium for Arc<Disk> {
-        fn prepare(&mut self, _: usize) -> io::Result<bool> {
-            Ok(false)
+        fn prepare(&mut self, _: usize) -> io::Result<Preparation> {
+            Ok(Preparation::NotRotated)
         }
 
         fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
@@ -154,8 +155,8 @@ mod tests {
             Ok(bytes.len())
         }
 
-        fn take_back(&mut self, _: usize) -> io::Result<bool> {
-            Ok(true)
+        fn take_back(&mut self, _: usize) -> io::Result<Truncation> {
+            Ok(Truncation::Done)
         }
     }
 
@@ -163,8 +164,8 @@ mod tests {
     struct Hung(mpsc::Receiver<()>);
 
     impl Medium for Hung {
-        fn prepare(&mut self, _: usize) -> io::Result<bool> {
-            Ok(false)
+        fn prepare(&mut self, _: usize) -> io::Result<Preparation> {
+            Ok(Preparation::NotRotated)
         }
 
         fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
@@ -172,8 +173,8 @@ mod tests {
             Ok(bytes.len())
         }
 
-        fn take_back(&mut self, _: usize) -> io::Result<bool> {
-            Ok(true)
+        fn take_back(&mut self, _: usize) -> io::Result<Truncation> {
+            Ok(Truncation::Done)
         }
     }
 
@@ -183,7 +184,10 @@ mod tests {
         let (sink, end) = Sink::start(Arc::clone(&disk), BOUNDS, Counters::new()).unwrap();
         assert_eq!(sink.write(b"one\n".to_vec(), SOON).await, Ok(()));
         assert_eq!(disk.text(), "one\n");
-        assert_eq!((sink.counters().written.get(), sink.counters().degraded()), (1, false));
+        assert_eq!(
+            (sink.counters().written.get(), sink.counters().has_unwritten_records()),
+            (1, false)
+        );
 
         sink.close();
         assert!(timeout(SOON, end).await.is_ok());
@@ -196,11 +200,11 @@ mod tests {
         disk.full.store(true, Ordering::SeqCst);
         let (sink, _end) = Sink::start(Arc::clone(&disk), BOUNDS, Counters::new()).unwrap();
         assert_eq!(sink.write(b"one\n".to_vec(), SOON).await, Err(SinkError::io));
-        assert!(sink.counters().degraded());
+        assert!(sink.counters().has_unwritten_records());
 
         disk.full.store(false, Ordering::SeqCst);
         let recovered = async {
-            while sink.counters().degraded() {
+            while sink.counters().has_unwritten_records() {
                 tokio::time::sleep(Duration::from_millis(5)).await;
             }
         };
@@ -227,7 +231,7 @@ mod tests {
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
 
-        assert!(!sink.counters().degraded());
+        assert!(!sink.counters().has_unwritten_records());
         assert_eq!(sink.write(vec![b'd'; 32], SOON).await, Ok(()));
     }
 

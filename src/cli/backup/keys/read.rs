@@ -11,7 +11,7 @@ use std::{fmt, io};
 use serde_json::{Value, json};
 
 use super::KeyArgs;
-use crate::backup::cursor::Harvest;
+use crate::backup::cursor::CompactionHook;
 use crate::backup::data_dir::snapshot::SnapshotFile;
 use crate::backup::error::RecoveryError;
 use crate::backup::interval::{Visited, Visitor};
@@ -152,10 +152,13 @@ impl Read {
         Self { moments: Moments { from: earlier.state, to, trail }, earlier: earlier.name, later }
     }
 
-    /// Recovers the earlier and, if given, the later of `moments`, by replaying a store's WAL.
+    /// Recovers the moment `from` and, if given, the later moment `to`, by replaying a store's WAL.
     pub(super) async fn from_store(
-        (common, store, scratch): (&KeyArgs, &Store, &Scratch),
-        moments: (&Prepared, Option<&Prepared>),
+        common: &KeyArgs,
+        store: &Store,
+        scratch: &Scratch,
+        from: &Prepared,
+        to: Option<&Prepared>,
         reader: Reader<'_>,
         follow: Follow,
     ) -> Result<Self, CommandError> {
@@ -167,7 +170,7 @@ impl Read {
         let trail: Mutex<Option<Trail>> = Mutex::default();
         let lock = || trail.lock().unwrap_or_else(PoisonError::into_inner);
         // Adds the changes that a database has to the trail, once that has begun.
-        let extend_trail: Harvest<'_> = &|database| match lock().as_mut() {
+        let extend_trail: CompactionHook<'_> = &|database| match lock().as_mut() {
             Some(trail) => trail.read_on(reader, database, None).map_err(io::Error::other),
             None => Ok(()),
         };
@@ -184,7 +187,7 @@ impl Read {
 
         // The replay repeats etcd's compactions, which erase history that the trail needs.
         let before_compaction = (follow == Follow::Yes).then_some(extend_trail);
-        let found = visitor.visit(moments, &mut read_moment, before_compaction).await;
+        let found = visitor.visit((from, to), &mut read_moment, before_compaction).await;
         end_progress();
 
         let (earlier, later) = found.map_err(failed)?;
@@ -195,7 +198,8 @@ impl Read {
     /// Reads the moments from a file.
     pub(super) fn from_file(
         file: &SnapshotFile,
-        (from, to): (Target, Option<Target>),
+        from: Target,
+        to: Option<Target>,
         reader: Reader<'_>,
         follow: Follow,
     ) -> Result<Self, CommandError> {
@@ -325,7 +329,7 @@ impl Read {
 
     fn selects_nothing(&self, filter: &Filter) -> bool {
         let filter = filter.clone().resolve(&self.key_sets());
-        !self.key_sets().into_iter().flatten().any(|(key, version)| filter.takes(key, version))
+        !self.key_sets().into_iter().flatten().any(|(key, version)| filter.selects(key, version))
     }
 }
 
