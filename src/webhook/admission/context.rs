@@ -4,7 +4,9 @@
 use std::cell::OnceCell;
 use std::sync::Arc;
 
-use json_patch::PatchOperation;
+use json_patch::{AddOperation, PatchOperation};
+use jsonptr::Pointer;
+use serde_json::json;
 
 use super::call::Call;
 use super::complete::complete;
@@ -46,6 +48,8 @@ pub(super) struct ReviewContext<'a> {
     pub(super) is_orphaning: bool,
     pub(super) object_uid: Option<String>,
     pub(super) generation: Option<i64>,
+    /// Whether the object was sent without `metadata`, as only in a hand-written review.
+    pub(super) lacks_metadata: bool,
     /// What `/mutate` changes in the object.
     pub(super) patch: Vec<PatchOperation>,
     /// What `/mutate` changes in `metadata.managedFields`, which no audit record has.
@@ -63,10 +67,10 @@ impl<'a> ReviewContext<'a> {
         policy: &Policy,
     ) -> Result<(Request<'a>, Self), NoReview> {
         let mut request = Request::read(body)?;
-        // An object without `metadata` gets no mark, since the API server couldn't apply that
-        // patch. `complete` may add the block, so this is read first.
-        let has_metadata = request.object.get().is_some_and(|object| object.metadata.is_set());
-        let uses_marks = policy.audits_after_mutation && has_metadata;
+        // `complete` may add `metadata`, so this is read first. A mark needs that block.
+        let sent_metadata = request.object.get().map(|object| &object.metadata);
+        let lacks_metadata = sent_metadata.is_some_and(Field::is_absent);
+        let uses_marks = policy.audits_after_mutation && sent_metadata.is_some_and(Field::is_set);
         complete(&mut request);
 
         let object = request.object.get().or_else(|| request.old_object.get());
@@ -106,12 +110,24 @@ impl<'a> ReviewContext<'a> {
             }),
             object_uid: metadata.uid.text().map(str::to_owned),
             generation: metadata.generation.number(),
+            lacks_metadata,
             patch: Vec::new(),
             managed_fields_patch: Vec::new(),
             patch_warnings: Vec::new(),
             scaled_etcd: None,
         };
         Ok((request, context))
+    }
+
+    /// Returns all changes of `/mutate`, as a patch that applies to the object as it was sent.
+    pub(super) fn whole_patch(&self) -> Vec<PatchOperation> {
+        let mut patch = [self.patch.as_slice(), &self.managed_fields_patch].concat();
+        let metadata = Pointer::from_static("/metadata");
+        if self.lacks_metadata && patch.iter().any(|change| change.path().starts_with(metadata)) {
+            let add = AddOperation { path: metadata.to_buf(), value: json!({}) };
+            patch.insert(0, PatchOperation::Add(add));
+        }
+        patch
     }
 
     /// Whether an update leaves `spec` unchanged.

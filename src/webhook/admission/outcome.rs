@@ -135,13 +135,8 @@ fn build_outcome(
     let violations: Vec<PrintedViolation<'_>> =
         findings.violations().map(PrintedViolation::from_finding).collect();
 
-    let patch: Vec<_> = context
-        .patch
-        .iter()
-        .chain(&context.managed_fields_patch)
-        .cloned()
-        .chain(audit.patch)
-        .collect();
+    let mut patch = context.whole_patch();
+    patch.extend(audit.patch);
     let answer = match (decision, &rejection) {
         (Decision::Rejected, Some(rejection)) => Answer::rejected(&context.name, rejection),
         (Decision::Rejected, None) => Answer::invalid(&context.name, &findings, &violations),
