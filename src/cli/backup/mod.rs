@@ -153,9 +153,9 @@ impl FromStr for StoreName {
 
     fn from_str(text: &str) -> Result<Self, LocationError> {
         if text == "-" {
-            source::STDIN.parse().map(Self::At)
+            source::STDIN.parse().map(Self::Location)
         } else if text.contains('/') || text.starts_with('.') || text.is_empty() {
-            text.parse().map(Self::At)
+            text.parse().map(Self::Location)
         } else {
             Ok(Self::EtcdName(text.to_owned()))
         }

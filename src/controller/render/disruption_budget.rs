@@ -137,7 +137,7 @@ mod tests {
             [(3, 2, 0, 2), (3, 1, 0, 2), (3, 1, 1, 3), (1, 1, 0, 1)]
         {
             let least = min_available(own, Others { voters, dead }, 3);
-            assert_eq!(least, expected, "{own} own, {dead} of {all} others dead");
+            assert_eq!(least, expected, "{own} own, {dead} of {voters} others dead");
         }
     }
 
@@ -147,11 +147,11 @@ mod tests {
             [(3, 1, 1, 3), (3, 3, 1, 2), (3, 3, 2, 3), (5, 1, 1, 4), (3, 0, 0, 2)]
         {
             let least = min_available(own, Others { voters, dead }, voters);
-            assert_eq!(least, expected, "{own} own, {dead} of {all} others dead");
+            assert_eq!(least, expected, "{own} own, {dead} of {voters} others dead");
             let gone = own as usize - least + dead;
             assert!(
-                gone <= fault_tolerance(own as usize + all),
-                "{own} own, {dead} of {all} others dead"
+                gone <= fault_tolerance(own as usize + voters),
+                "{own} own, {dead} of {voters} others dead"
             );
         }
     }

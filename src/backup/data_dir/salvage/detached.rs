@@ -133,8 +133,8 @@ impl Coverage {
         let just_before_end = Revision { sub: end.sub - 1, ..end };
         let has_transaction_begun = expected.sub > 0;
 
-        // To span `expected` isn't enough for a run: after a compaction, the transaction may still
-        // go on in a lost leaf.
+        // A run must span the place just before `end`. If it only spans `expected`, the transaction
+        // may, after a compaction, still go on in a lost leaf.
         let is_transaction_complete =
             expected < next && has_transaction_begun && self.at(just_before_end) > 0;
         let start = if is_transaction_complete { end } else { expected };
