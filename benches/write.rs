@@ -91,7 +91,7 @@ fn compare(bed: &Bed) {
         running.push(server);
     }
 
-    let rounds = setting("ROUNDS", 500);
+    let rounds = setting("ROUNDS", 60);
     let warm_up = rounds.div_ceil(10);
     let mut times = vec![Vec::new(); rows.len()];
     for round in 0..warm_up + rounds {
