@@ -104,10 +104,11 @@ fn describe_all(catalog: &Catalog) -> MonitorReport {
         .map(|timeline| describe_timeline(catalog, timeline))
         .collect::<Vec<_>>()
         .concat();
+    let heads = catalog.heads(None);
     let mut json = serde_json::Map::new();
     json.insert(
         "timelines".to_owned(),
-        timelines.iter().map(|timeline| timeline_to_json(catalog, timeline)).collect(),
+        timelines.iter().map(|timeline| timeline_to_json(catalog, timeline, &heads)).collect(),
     );
 
     // An interrupted upload of ours leaves a snapshot that belongs to no timeline, and so looks
@@ -218,7 +219,7 @@ fn describe_periods(periods: &[Period]) -> String {
     text
 }
 
-fn timeline_to_json(catalog: &Catalog, timeline: &Timeline) -> Value {
+fn timeline_to_json(catalog: &Catalog, timeline: &Timeline, heads: &[&Timeline]) -> Value {
     let periods = timeline.periods().into_iter();
     let snapshots = timeline.fulls.iter().map(|full| {
         json!({
@@ -240,7 +241,7 @@ fn timeline_to_json(catalog: &Catalog, timeline: &Timeline) -> Value {
         "walBytes": timeline.sizes.values().sum::<u64>(),
         "verified": timeline.verified().map(|at| at.to_string()),
         "replaced": catalog.replaced_at(timeline).map(|at| at.to_string()),
-        "head": catalog.heads(None).iter().any(|head| head.id == timeline.id),
+        "head": heads.iter().any(|head| head.id == timeline.id),
     })
 }
 

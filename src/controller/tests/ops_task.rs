@@ -343,8 +343,10 @@ fn downgrade_goes_on_after_the_advised_snapshot() {
 
     world.pass(1);
     world.request("a", &full());
+    world.tasks.as_mut().unwrap()[1].created = world.now;
     let (_, request) = ask(&mut world).unwrap();
     answer(&mut world, 1, &request.request_id, false);
+    world.settle();
 
     assert_eq!(downgrade(&world).parameter("minor").as_deref(), Some("3.5"));
 }
