@@ -90,10 +90,10 @@ pub(super) fn members(etcd: &Etcd, pods: &[Pod]) -> Vec<Member> {
     let list = newest_member_list(pods);
     // The report of a member without a quorum may be old.
     let observer = find_observer(pods).filter(|pod| pod.proves_quorum());
-    let observed = |id| observer?.stamp().cluster.others.get(&id);
+    let health_of = |id| observer?.stamp().cluster.others.get(&id);
     let others = list.iter().filter(|listed| !own_ids.contains(&listed.id.to_string()));
     let mut others: Vec<Member> =
-        others.map(|listed| listed_member(etcd, listed, observed(listed.id))).collect();
+        others.map(|listed| listed_member(etcd, listed, health_of(listed.id))).collect();
     others.sort_by(|one, other| one.name.cmp(&other.name));
     members.extend(others);
 

@@ -61,8 +61,12 @@ pub(super) fn format_excerpt(excerpt: &Excerpt, width: usize) -> String {
     }
 
     let prose = excerpt.text.lines().filter(|line| !line.trim_start().starts_with('|'));
-    let links = format_links(excerpt, &prose.collect::<String>());
-    if links.is_empty() { text } else { format!("{text}\n{HEADING}See also{HEADING:#}\n{links}") }
+    let see_also = format_links(excerpt, &prose.collect::<String>());
+    if see_also.is_empty() {
+        text
+    } else {
+        format!("{text}\n{HEADING}See also{HEADING:#}\n{see_also}")
+    }
 }
 
 fn continues_paragraph(line: &str) -> bool {

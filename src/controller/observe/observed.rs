@@ -153,7 +153,7 @@ impl Observed {
             None => None,
         };
 
-        let target = Target { starts, members_uid, frozen, ..initial_target(&inputs, has_members) };
+        let target = Target { frozen, members_uid, starts, ..initial_target(&inputs, has_members) };
         let unreadable_config = frozen_result.err();
         let mut observed = Self {
             inputs,

@@ -404,13 +404,12 @@ fn for_wait_reason(observed: &Observed, pod: &Pod, report: &Report, cause: &str)
         WaitReason::DataLost if report.volume == Volume::Empty => return None,
         // Keep a damaged volume while it may have the only copy.
         WaitReason::DataLost if OtherCopy::find(observed, pod).is_none() => return None,
-        WaitReason::DataLost => WayOut::new_volume(observed, pod),
         WaitReason::Collision => return Some(for_collision(observed, report, cause)),
         WaitReason::Removed if observed.is_to_leave(pod) => return None,
         WaitReason::Removed if are_all_removed(&observed.inputs) => {
             return Some(for_removed_members(observed, pod, cause));
         }
-        WaitReason::Removed => WayOut::new_volume(observed, pod),
+        WaitReason::DataLost | WaitReason::Removed => WayOut::new_volume(observed, pod),
         // A member that leaves stops its etcd.
         WaitReason::EtcdCrashLooping if pod.is_leaving() => return None,
         // The log of a killed etcd shows no cause.

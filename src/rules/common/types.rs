@@ -73,7 +73,7 @@ pub(crate) fn check_shape(
         }
         ShapeFinding::Type(wrong) => report.add(wrong_type(path, &wrong)),
         ShapeFinding::Missing | ShapeFinding::Empty => {
-            report.add(required_by_kubernetes(required(path)))
+            report.add(required_by_kubernetes(required(path)));
         }
         // etcd-druid may know the fields of a later Kubernetes.
         ShapeFinding::Unknown(..) if settings.operator() == Operator::Druid => {}

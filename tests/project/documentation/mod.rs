@@ -338,7 +338,7 @@ mod tests {
             attached.push(Arc::new(|registry| lease::Metrics::default().register(registry)));
             attached.push(Arc::new(|registry| controller::Metrics::default().register(registry)));
             attached.push(Arc::new(|registry| {
-                lease::Metrics::default().register_for_controller(registry)
+                lease::Metrics::default().register_for_controller(registry);
             }));
         });
 
