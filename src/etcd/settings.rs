@@ -237,13 +237,17 @@ pub fn known() -> impl Iterator<Item = (&'static str, String, [Value; 2])> {
 
 /// Whether a setting has this name, in any minor.
 pub(crate) fn is_supported(name: &str) -> bool {
-    SUPPORTED_SETTINGS.iter().any(|(known, ..)| *known == name)
+    find_supported(name).is_some()
+}
+
+fn find_supported(name: &str) -> Option<&'static (&'static str, AllowedValues, Spelling)> {
+    SUPPORTED_SETTINGS.iter().find(|(known, ..)| *known == name)
 }
 
 /// Returns the audit log's filter for a value that [`is_recorded`] doesn't accept. The filter lets
 /// harmless mistakes through, such as a misspelt cipher suite.
 pub(crate) fn content(name: &str) -> Content {
-    match SUPPORTED_SETTINGS.iter().find(|(known, ..)| *known == name) {
+    match find_supported(name) {
         Some((_, Ciphers, _)) => Content::OnlyIfValid(|list| {
             list.split(',').all(|suite| suite.trim().starts_with("TLS_") && has_only_words(suite))
         }),
@@ -255,7 +259,7 @@ pub(crate) fn content(name: &str) -> Content {
 /// Whether the audit log may record a setting: it is supported, and its value is valid or, for an
 /// enum, one short word.
 pub(crate) fn is_recorded(name: &str, value: &Value) -> bool {
-    let Some((_, values, _)) = SUPPORTED_SETTINGS.iter().find(|(known, ..)| *known == name) else {
+    let Some((_, values, _)) = find_supported(name) else {
         return false;
     };
     let is_enum = matches!(values, Word(_) | Switch);
@@ -269,8 +273,7 @@ fn read_setting(
     value: &Value,
     minor: Option<Minor>,
 ) -> Result<(Value, Spelling), InputFinding> {
-    let Some((_, values, spelling)) = SUPPORTED_SETTINGS.iter().find(|(known, ..)| *known == name)
-    else {
+    let Some((_, values, spelling)) = find_supported(name) else {
         return Err(explain_unknown_setting(name));
     };
     if matches!(spelling, New)
