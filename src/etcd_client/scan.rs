@@ -113,7 +113,7 @@ fn decode_key(pair: Option<&Bytes>) -> Vec<u8> {
     pair.and_then(|pair| KeyValue::decode(pair.clone()).ok()).unwrap_or_default().key
 }
 
-/// Returns the first 32 bits of the parts' SHA-256, so that it can stand in for etcd's own hash.
+/// Returns the first 32 bits of the parts' SHA-256, which is the size of etcd's own hash.
 pub(crate) fn checksum(parts: impl IntoIterator<Item = impl AsRef<[u8]>>) -> u32 {
     let mut context = Context::new(&SHA256);
     for part in parts {

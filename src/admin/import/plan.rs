@@ -618,7 +618,8 @@ mod tests {
         ];
 
         for (change, expected) in cases {
-            let (mut survey, mut request) = (survey(), request());
+            let mut survey = survey();
+            let mut request = request();
             change(&mut survey, &mut request);
             let blockers = plan(&survey, &request).blockers;
             assert_eq!(blockers.len(), 1, "{expected}: {blockers:?}");

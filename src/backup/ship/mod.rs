@@ -95,7 +95,7 @@ pub(crate) struct State {
     /// The result of the last snapshot that was requested.
     pub requested: Option<TaskResult>,
     /// Whether this member was the last to upload. It then uploads first again after an
-    /// interruption, and the other members only stand in.
+    /// interruption, and the other members upload only if it doesn't.
     pub is_working: bool,
     /// What the store has, while the member has no data.
     pub listing: Option<StoreListing>,

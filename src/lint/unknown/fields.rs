@@ -13,7 +13,7 @@ use crate::etcd::raw::at;
 /// The annotation with which argocd-vault-plugin replaces each `<key>`.
 const VAULT_PATH: &str = "avp.kubernetes.io/path";
 
-/// Stands in for the other object's value where a list's item has no certain partner. A string
+/// Replaces the other object's value where a list's item has no certain partner. A string
 /// that is compared with it is [`Counterpart::Different`], whereas `None` would give `Absent`.
 static UNMATCHED_IN_LIST: Value = Value::Null;
 

@@ -114,7 +114,7 @@ impl<T> Groups<T> {
     fn hash_request(&self, recorded: &Recorded) -> u64 {
         let entry = &recorded.entry;
         let manifest = manifest_as_sent(recorded);
-        // A record may lack its manifest. The object's hash then stands in for it.
+        // A record may lack its manifest. The object's hash is then used instead.
         let manifest_or_hash = manifest.as_ref().ok_or(&entry.object.hash);
         let what = (&entry.object.namespace, &entry.object.name, manifest_or_hash);
         let how = (&entry.operation, &entry.subresource, entry.dry_run, &entry.user.name);

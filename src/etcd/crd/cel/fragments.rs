@@ -70,7 +70,7 @@ fn normalized_url(url: &str) -> String {
 }
 
 /// Binds the normalized URL to the variable `p` in `condition`, so that CEL computes it only once.
-/// `[x].all(p, …)` stands in for the `let` that CEL lacks.
+/// `[x].all(p, …)` replaces the `let` that CEL lacks.
 pub(super) fn with_normalized_url(url: &str, condition: &str) -> String {
     format!("[{}].all(p, {condition})", normalized_url(url))
 }

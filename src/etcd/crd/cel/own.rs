@@ -25,7 +25,7 @@ const STEM: &str = concat!(
 );
 
 /// Binds [`STEM`] to the variable `stem` in `condition`, so that CEL computes it only once.
-/// `[x].all(stem, …)` stands in for the `let` that CEL lacks.
+/// `[x].all(stem, …)` replaces the `let` that CEL lacks.
 fn with_stem(condition: &str) -> String {
     format!("[{STEM}].all(stem, {condition})")
 }
